@@ -51,8 +51,8 @@ std::shared_ptr<OwnResults::Expected> OwnResults::expect(node::SessionId session
   return std::make_shared<Expected>(requests_, Write(session, first), count);
 }
 
-// Keeps the results of the applied writes that forwarded requests wait for. Skips a write that was refused, because a
-// retry may apply the same write with another result.
+// Keeps the result of each applied write if a forwarded request waits for that result. Skips a refused write, because a
+// retry may still apply it and get another result.
 void OwnResults::on_applied(const node::AppliedEntries& entries) {
   if (requests_ == nullptr || requests_->empty() || std::ranges::none_of(entries.results, arrives_empty)) return;
   const std::optional<session::Write> first = first_write_of(entries.record);
@@ -66,7 +66,7 @@ void OwnResults::on_applied(const node::AppliedEntries& entries) {
   }
 }
 
-// Gives the result to each request that contains the write, because several attempts may be in flight.
+// Gives the result to every waiting request that contains the write. A retried write can be in several requests.
 void OwnResults::keep(Write write, BytesView result) {
   const auto [session, sequence] = write;
   const std::uint64_t earliest = sequence - std::min<std::uint64_t>(sequence, net::SessionWrites::count_max);

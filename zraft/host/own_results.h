@@ -23,7 +23,7 @@ namespace zraft::host {
 
 class OwnResults {
  public:
-  // The leader sends results up to this size to a follower that has forwarded the write, and omits larger ones.
+  // The largest result that the leader includes in its reply to a forwarded write. Larger results are omitted.
   static constexpr std::size_t sent_bytes_max = std::size_t{2} << 10;
 
   class Expected;
@@ -37,7 +37,7 @@ class OwnResults {
 
  private:
   using Write = std::pair<node::SessionId, std::uint64_t>;  // a session, and a sequence number in it
-  // The forwarded requests that wait for results, by the first write of each request.
+  // The forwarded requests that wait for results. The key is the request's first write.
   using Requests = std::multimap<Write, Expected*>;
 
   void keep(Write write, BytesView result);
@@ -54,8 +54,8 @@ class OwnResults::Expected {
   Expected(const Expected&) = delete;
   Expected& operator=(const Expected&) = delete;
 
-  // Fills in the results that the leader has omitted from the reply, from those that this member has kept. Returns
-  // false if one is missing, because this member has not yet applied its write.
+  // Fills the results that the leader has omitted into `reply`, using this member's own results. Returns false if a
+  // result is still missing, because this member has not applied that write yet.
   [[nodiscard]] bool complete(net::Reply& reply) const;
   // Stores the result of the write at position `at` in this request. Ignores a position beyond the request's last
   // write.

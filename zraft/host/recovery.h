@@ -33,10 +33,11 @@ struct MemberData {
 
 // Reads the data of this node's member of the group, without changing it.
 [[nodiscard]] Result<MemberData> inspect_member(const EmbedOptions& node, const std::string& group);
-// Makes this node's member the only member of the group, and returns its data from before the recovery. First asks the
-// other members for their state, using the node's certificates. After an error nothing has changed, unless the error is
-// timeout_unknown_outcome. Errors: conflict (the members that answer have a leader or a newer copy, or form a majority
-// together with this member).
+// Makes this node's member the only member of the group. Returns the member's data from before the recovery. After an
+// error other than timeout_unknown_outcome, nothing has changed.
+//
+// First asks the other members for their state, using the node's certificates. Errors: conflict (those that answer have
+// a leader, have newer data, or form a majority with this member).
 [[nodiscard]] Result<MemberData> recover_group(const EmbedOptions& node, const std::string& group);
 // Like recover_group(), but does not ask the other members first.
 [[nodiscard]] Result<MemberData> recover_group_by_force(const EmbedOptions& node, const std::string& group);

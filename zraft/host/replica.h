@@ -22,15 +22,15 @@ namespace zraft::host {
 // Options of Replica::start().
 struct ReplicaOptions {
   std::string name = {};                // of this node
-  std::vector<std::string> peers = {};  // the first members, each "name@host:port", and this node
+  std::vector<std::string> peers = {};  // the initial members and this node, each as "name@host:port"
   std::string data_dir = {};            // created if it does not exist
-  std::string group = "main";           // the name of the group, and of its backend
+  std::string group = "main";           // the group's name, also used to register its state machine
   // Set it to `join` to add this node to a group that exists.
   client::NewGroup::IfUnlisted if_unlisted = client::NewGroup::IfUnlisted::fail;
-  Duration timeout = Duration::seconds(60);  // for the group to have a leader
-  // All other options of the node, such as `tls`. Without `host.listen`, it listens on the address of its peer.
+  Duration timeout = Duration::seconds(60);  // how long start() waits for the group to have a leader
+  // All other options of the node, such as `tls`. `host.listen` defaults to this node's address in `peers`.
   EmbedOptions node = {};
-  // Further state machines. Roles (docs/security.md) need "memory", a machines::MemoryKv.
+  // Additional state machines. To use access roles (docs/security.md), add a machines::MemoryKv named "memory".
   Backends backends = {};
   MemberCallbacks callbacks = {};  // see Node::member()
   LogSink log = log_to_stderr();   // gets the messages of the node
@@ -38,13 +38,13 @@ struct ReplicaOptions {
 
 class Replica final : public LocalMember {
  public:
-  // Starts the node, forms or joins the group, and returns when the group has a leader. All first members must run when
-  // the group is formed. Errors: those of Node::start() and LocalMember::ensure_group(); stopped (a signal was caught).
+  // Starts the node, forms or joins the group, and returns when the group has a leader. Forming a group needs all its
+  // initial members. Errors: those of Node::start() and LocalMember::ensure_group(); stopped (a signal was caught).
   template <class Machine>
   [[nodiscard]] static Result<std::unique_ptr<Replica>> start(ReplicaOptions options) {
     return start(std::move(options), [] { return std::make_unique<Machine>(); });
   }
-  // The same, with a function that makes the state machine.
+  // Like start<Machine>(), but `factory` creates the state machine.
   [[nodiscard]] static Result<std::unique_ptr<Replica>> start(ReplicaOptions options, Factory factory);
 
   // Serves until the node stops or the member fails; see Node::wait().

@@ -20,11 +20,11 @@ namespace {
 
 constexpr std::uint32_t call_timeout_ms_max = 3'600'000;  // an hour
 
-// Returns the principal whose rights apply to the request. If another host has forwarded the request for a client
-// (`is_from_client`), the principal lacks the rights of a host.
+// Returns the principal whose rights apply to the request. That is the sender, but without a host's rights if the
+// sender has only forwarded the request for a client (`is_from_client`).
 //
-// Also clears a write's `is_admitted` unless the sender is a host. That flag says that the forwarding host has checked
-// the write against its own limits.
+// Also clears a write's flag `is_admitted` if the sender is not a host. Only a forwarding host may set this flag, to
+// say that it has checked the write against its own limits.
 std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& request, const roles::Caller& caller) {
   const auto& sender = caller.sender();
   if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && sender != nullptr) {
@@ -56,9 +56,9 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
   const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
   if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
-  // A request may carry key prefixes that limit which leases its client may use (kv::Caller::lease_keys). A group
-  // before version 14 does not understand them, but a node without a member of the group sends them anyway. Take them
-  // out of the request before the access check, because that check must see the bytes that take effect.
+  // A group before version 14 does not understand kv::Caller::lease_keys, the key prefixes that limit a client's use of
+  // leases. A node outside the group sends them anyway, so take them out of the request. Do that before the access
+  // check, which must see the request exactly as it will be executed.
   const bool is_too_old = group != nullptr && group->shared_machine()->version() < versions::v14;
   const bool is_of_node = caller.sender() != nullptr && caller.sender()->may_be_host;
   std::vector<kv::KeyPrefix> sent_prefixes;
@@ -92,8 +92,8 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   pass_check(std::move(check), &Shard::await_leader, std::move(call), caller);
 }
 
-// Returns a check that waits for a leader, or null if the request need not wait. A member that has had no leader for an
-// election timeout refuses requests at once, so that its clients try another node.
+// Returns a check that waits for a leader, or null if the request should not wait. Requests stop waiting when the
+// member has had no leader for an election timeout. They are then refused at once, so that clients try another node.
 MachineRules::Check Shard::wait_for_leader(Group* group) {
   if (group == nullptr || group->node().stopped()) return nullptr;
   const directories::PeerKey key{group->entry().group_id, group->entry().self};
@@ -131,9 +131,9 @@ void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
   pass_check(std::move(check), &Shard::execute, std::move(call), caller);
 }
 
-// Runs `check`, and then `next` if the check passes. The check ends inside a function of the member, where the member
-// must not be destroyed. So if the request destroys the member, `next` runs in a later task. Otherwise `next` runs at
-// once, so that the client's rights cannot change after the check, for example before a watch is registered.
+// Runs `check`, and then `next` if the check passes. `next` normally runs at once, so that the client's rights cannot
+// change in between. A request that destroys the member is the exception: its `next` runs in a later task, because the
+// check completes while a function of that member is on the stack.
 void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller) {
   if (!check) return call.answer(reply_of(check.error()));
   if (*check == nullptr) return (this->*next)(std::move(call), caller);
@@ -180,8 +180,8 @@ void Shard::restore(const net::RestorePeer& body, const node::Principal* caller,
               });
 }
 
-// Opens a snapshot for a caller that wants to fetch it. The caller needs a role for that, unless it is a node with a
-// member of the group. Such a node gets all data through the log anyway.
+// Opens a snapshot for a caller that wants to fetch it. The caller needs an access role that allows this. A node that
+// hosts a member of the group needs no role, because it gets all data through the log anyway.
 void Shard::open_snapshot(const net::FetchSnapshot& asked, const roles::Caller& caller,
                           snapshots::SnapshotSender::Found found) {
   Group* const group = members_.running({asked.group, asked.from});

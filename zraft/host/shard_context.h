@@ -38,9 +38,8 @@ struct ShardEvents {
   std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
   // Sends an event to the connection that set the watch. `shard` is the number of the calling shard.
   std::function<void(std::size_t shard, const WatchNotification&)> tell_watch;
-  // Reports the access roles, which the group `_roles` stores, as this shard's member of that group knows them. If that
-  // member has stopped, the report has the state `unknown` and lists no hosts. If that member was deleted, the report
-  // has the state `off`.
+  // Reports the access roles, as read from this shard's member of the group `_roles`. If that member has stopped, the
+  // report has the state `unknown` and lists no hosts. If the member was deleted, the state is `off`.
   std::function<void(roles::KnownRoles)> roles_read;
   std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // reports the group's users with the role root
   std::function<void(const std::string& group, KeyFinder keys)> member_runs;
@@ -51,7 +50,7 @@ struct ShardContext {
   const std::size_t number = 0;
   const ShardEvents events;
   Random random;
-  // The id that marks the directories of data, log and snapshots as belonging together.
+  // An id that the data, log and snapshot directories share, to show that they belong together.
   const std::uint64_t directory_id = 0;
   const ShardSeams& seams = host.seams[number];
   const Options& options = host.options;

@@ -26,8 +26,8 @@ raft::Index last_written(const net::Reply& reply) {
   return std::ranges::max_element(results->each, {}, &node::Settled::index)->index;
 }
 
-// Rewrites those error codes in the leader's reply that the client would mistake for errors of the forwarding member.
-// Returns true if the reply shows that the member that was asked is not the leader.
+// Translates the error code in the leader's reply, if the client would otherwise blame the forwarding member for the
+// error. Returns true if the reply shows that the presumed leader is not the leader.
 bool translate_refusal(net::Reply& reply) {
   // An error with a Data body comes from the state machine, and is passed on unchanged.
   if (std::holds_alternative<net::Data>(reply.body)) return false;
@@ -66,18 +66,18 @@ Result<> Shard::check_forwarded_size(std::size_t command_bytes) const {
   return fail(Code::too_large, leader + " bytes: make it smaller, or raise link_queue_bytes_max there");
 }
 
-// True if the request may be forwarded to the leader. A request is not forwarded if its sender's certificate names
-// somebody other than this node, because the leader would not see that name. Nor is a watch forwarded, because it
-// belongs to the connection that has set it.
+// True if the request may be forwarded to the leader. Two kinds of request are never forwarded:
+//   - A request with a certificate other than this node's own, because the leader would not see the sender's name.
+//   - A watch, because it is tied to the client's connection.
 bool Shard::may_forward(const net::Request& request, const node::Principal* sender) const {
   const bool is_inside =
       sender == nullptr || (sender->common_name.empty() && (sender->names.empty() || sender->has(options_.name)));
   return request.is_for_leader && is_inside && !std::holds_alternative<net::Watch>(request.body);
 }
 
-// Avoids the transfer of large results for a forwarded write. If the reply will wait until this member has applied the
-// write, this member computes the results anyway, so the leader is asked to omit large ones. Returns a callback that
-// fills the omitted results into the leader's reply, and then calls `then`.
+// Asks the leader to omit large results from its reply to a forwarded write. Does so only if this member applies the
+// write before it answers the client, and so computes the results itself. Returns a callback that fills the omitted
+// results into the leader's reply, and then calls `then`.
 Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request, Instant deadline, Forwarded then) {
   auto* const one = std::get_if<net::SessionWrite>(&request);
   auto* const several = std::get_if<net::SessionWrites>(&request);
@@ -94,14 +94,14 @@ Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request
     };
     Group* const member = life.is_over() ? nullptr : members_.running(key);
     if (member == nullptr) return end(reply);
-    // This member lags, so it does not have the result yet. Do not wait for it. note_overdue() makes the client's retry
-    // get the full result from the leader.
+    // This member lags and lacks the result, so fail the request instead of waiting. After note_overdue(), the client's
+    // retry gets the full result from the leader.
     if (const raft::Index index = last_written(reply); member->node().core().applied() < index) {
       member->note_overdue(index);
       return end(reply);
     }
-    // This member has applied the reply's index but lacks the result, so the write was a retry. The reply has the index
-    // of the first attempt, but this member records the result only when it applies the retry's own entry. Wait for
+    // This member has applied the reply's index but lacks the result, so the write was a retry: the reply names the log
+    // entry of the first attempt. This member will get the result when it applies the retry's later entry. Wait for
     // that entry with a read barrier.
     member->node().read_barrier(loop_.now() + (deadline - loop_.now()) / 2,
                                 [end, reply = std::move(reply)](const node::Reply& /*read*/) mutable { end(reply); });
@@ -124,8 +124,8 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
   const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
                         std::holds_alternative<net::SessionWrites>(request.body);
   const bool restricts = group.rules().may_restrict(request.body);
-  // A partial (early) reply may be held back until this member has applied its writes, so the final reply may overtake
-  // it. The final reply therefore sets `answer` to null, and a partial reply after that is dropped.
+  // Drop a partial (early) reply that comes after the final reply; `answer` is null by then. This order is possible
+  // because a partial reply may be held back until this member has applied its writes.
   Forwarded pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
@@ -148,8 +148,8 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };
-  // Urgent requests are forwarded on the control lane, apart from other writes. Otherwise a session could expire
-  // while its keep-alive waits behind writes.
+  // Forward urgent requests on the control lane, which has no ordinary writes. Otherwise a session could expire while
+  // its keep-alive waits behind writes.
   const bool is_urgent = std::holds_alternative<net::KeepAlive>(request.body) || group.rules().is_urgent(request.body);
   const net::Forwarder::Lane lane = is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
   net::Forwarder::Confirm confirm;

@@ -14,9 +14,9 @@ namespace {
 
 constexpr Duration check_interval = Duration::milliseconds(1);
 
-// Chooses a reachable successor if some voter is unreachable, and otherwise returns nullopt to let the core choose. The
-// core considers a member alive for an election timeout after its last message, so in a rolling restart it could choose
-// the member that has just stopped.
+// Chooses a reachable member as the next leader. If all voters are reachable, returns nullopt to let the Raft core
+// choose. The core cannot choose in general, because it considers a member alive for an election timeout after the
+// member's last message. In a rolling restart, the core could pick the member that has just stopped.
 std::optional<raft::NodeId> successor_in(Group& group) {
   const raft::Core& core = group.node().core();
   const auto is_reached = [&](raft::NodeId id) {
@@ -33,8 +33,8 @@ struct Handover {
   std::set<directories::PeerKey> left = {};  // members whose transfer has neither finished nor failed
 };
 
-// True if the leadership transfer needs no more waiting: another member leads, and `group` knows that leader and has
-// answered all requests that it had accepted. Also true if `group` is null or has stopped.
+// True if the leadership transfer is complete: the local member `group` knows the new leader, and has answered all
+// requests that it had accepted. Also true if `group` is null or has stopped.
 bool is_handed_over(const Group* group) {
   if (group == nullptr || group->node().stopped()) return true;
   const raft::Core& core = group->node().core();

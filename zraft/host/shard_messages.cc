@@ -23,9 +23,9 @@ constexpr Duration turn_away_pause = Duration::seconds(1);
 constexpr std::size_t turned_away_max = 1'000;
 constexpr Duration disk_measurement_age = Duration::seconds(1);
 
-// True if the member `peer` ("NAME@ADDRESS") runs on the sender's host, which is so if the name or the address matches.
-// Thus a host is still recognised after it has moved or was renamed. With TLS, only the name counts, because the
-// certificate does not prove the address.
+// True if the member `peer` ("NAME@ADDRESS") runs on the sender's host. A match of either the name or the address is
+// enough, so that a host may move or be renamed. With TLS the name must match, because a certificate does not prove the
+// address.
 bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
   const std::size_t at = peer.find('@');
   if (at == std::string_view::npos) return false;
@@ -52,9 +52,9 @@ void Shard::wake_soon(directories::PeerKey member) {
   wake_some();
 }
 
-// Wakes the quiesced members in `to_wake_`, in batches. Woken groups send heartbeats and may elect a leader; thousands
-// at once would delay each other's heartbeats and cause more elections. If the timer between two batches fires late,
-// the loop is busy, so the next batch waits for a multiple of that delay.
+// Wakes the quiesced members in `to_wake_`, in batches. Thousands of groups woken at once would delay each other's
+// heartbeats and cause needless elections. A late timer between two batches shows that the loop is busy. The next batch
+// is then put off by a multiple of the timer's lateness.
 void Shard::wake_some() {
   const bool begins_batch = woken_ == 0 && !to_wake_.empty();
   for (; woken_ < woken_at_once && !to_wake_.empty(); ++woken_) {
@@ -97,7 +97,8 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
   deliver(peer, std::move(frame.message), sender.address, sender.bulk_address);
 }
 
-// Returns true if `from` runs on the sender's host, or is null (an unknown member). Otherwise rejects the message.
+// Guards against a host that sends messages in the name of another host's member. Returns true if the member `from`
+// runs on the sender's host, or is unknown (null). Otherwise rejects the message and returns false.
 bool Shard::is_of_its_host(const raft::Member* from, const net::PeerFrame& frame, std::uint64_t link,
                            const Sender& sender) {
   if (from == nullptr || is_host_of(sender, from->peer)) return true;
@@ -140,9 +141,9 @@ std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
   return std::nullopt;
 }
 
-// Handles another host's notice that it rejects the messages of a member here. The notice may say that the group was
-// recovered and continues without that member (`was_continued`). The member then stops for good, but only if the notice
-// comes from the address that the membership lists for the rejecting member.
+// Handles a notice that a remote member rejects the messages of a local member. Usually the notice is only logged. With
+// `was_continued`, it says that the group was recovered without the local member, which then stops for good. Such a
+// notice is believed only if it comes from the remote member's address in the membership.
 void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   const directories::PeerKey key{event.group, event.from};
   const MemberRow* const member = members_.find(key);

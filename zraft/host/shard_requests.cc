@@ -19,7 +19,7 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t names_told_max = 16;
-// A status of all groups stops listing recent leader changes once it has this many.
+// The status reply for all groups lists about this many recent leader changes at most.
 constexpr std::size_t changes_told_max = 1'000;
 
 // Converts a node::Reply to a reply for the client. `group` is null if the member is gone; the reply then names no
@@ -68,9 +68,9 @@ Answer without_data(Answer answer) {
   };
 }
 
-// Wraps `answer`, so that the reply tells the session how many writes it may have in flight (its window). If each of
-// those writes had a result as large as the largest in this reply, the results would fill at most half of
-// session::reply_bytes_max.
+// Wraps `answer`, so that the reply tells the session how many writes it may have in flight (its window). The window is
+// sized so that the results of these writes fill at most half of session::reply_bytes_max. The largest result in this
+// reply serves as the estimate for each result.
 Answer with_window(Answer answer) {
   return [answer = std::move(answer)](net::Reply&& reply) mutable {
     if (auto* results = std::get_if<net::Results>(&reply.body)) {
@@ -90,9 +90,9 @@ Answer without_large_results(Answer answer) {
   };
 }
 
-// Returns the flow (the ordered queue) of a write: that of its LocalMember, or else of its session, or else of its
-// connection. A LocalMember has only one flow, so that a command of propose() does not overtake an earlier command of
-// propose_in_term().
+// Returns the flow of a write, which is the queue that keeps the write in order. Each LocalMember handle has one flow,
+// so that its propose() cannot overtake its earlier propose_in_term(). Any other write uses the flow of its session or,
+// without a session, of its connection.
 Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller) {
   using Kind = node::WriteQueue::Kind;
   if (caller.handle() != 0) return {.caller = caller.handle(), .kind = Kind::handle};
@@ -100,7 +100,7 @@ Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller)
   return {.caller = net::flow_of(request).caller, .kind = Kind::session};
 }
 
-// Returns the session entry for a SessionWrite, or for the first write of a SessionWrites, without the command.
+// Builds the session::Write for a request, leaving out the command. For a SessionWrites, it describes the first write.
 session::Write write_of(const auto& request) {
   return {.session = request.session,
           .sequence = request.sequence,
@@ -111,8 +111,8 @@ session::Write write_of(const auto& request) {
           .opening = request.opening};
 }
 
-// Each overload returns the error for a request that has reached a shard by mistake. Over the network that does not
-// happen, because the host or the connection serves these requests itself.
+// Each overload returns the error for a request that a shard cannot serve. Such a request never reaches a shard from
+// the network, because the host or the connection serves it first.
 Error misrouted(const net::CancelWatch&) {
   return {Code::bad_request, "a watch must be cancelled over the connection on which it was set"};
 }
@@ -183,9 +183,8 @@ Error Shard::not_here(const std::string& group) {
   return {Code::not_found, "node " + options_.name + " has no group " + group + others};
 }
 
-// Returns another member of a group from which this host's member was removed, so that a client that knows only this
-// host can continue there. Successive calls rotate through the members, because some may be down. An empty `group`
-// means any group.
+// If this host's member was removed from `group`, returns one of the remaining members, so that a client can continue
+// there. Successive calls rotate through these members, because some may be down. An empty `group` means any group.
 std::string Shard::next_of_left(const std::string& group) {
   for (const auto listed = members_.listed(group); MemberRow* const member : listed | std::views::reverse) {
     if (!member->kept) continue;
@@ -202,7 +201,7 @@ net::Reply Shard::refusal(const std::string& group) {
   return reply;
 }
 
-// Returns a callback that passes the node's reply to `answer`. It looks the member up again, as it may be gone by then.
+// Returns a callback that passes the node's reply to `answer`. The callback does not use `group`, which may be gone.
 node::Done Shard::reply_later(const Group& group, Answer answer) {
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
   return [this, key, life = watch(), answer = std::move(answer)](node::Reply&& reply) mutable {
@@ -260,9 +259,8 @@ void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer 
 
 void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
-  // A membership may carry notes (a front end's data about each member) only from version 10 of the group on. A new
-  // leader's state machine may still show an older version. So notes are also accepted if the membership already has
-  // some.
+  // Notes (a front end's data about each member) need group version 10. A new leader may not have applied the upgrade
+  // to that version yet. So notes in the current membership also count as proof of version 10.
   const bool takes_notes = group.shared_machine()->version() >= versions::v10 ||
                            !group.node().core().membership().notes.empty() || !group.node().core().is_leader();
   if (!body.wanted.notes.empty() && !takes_notes) {
@@ -298,9 +296,8 @@ void Shard::on(Group& group, net::TransferLeadership&& body, Instant deadline, A
   group.transfer(target, /*is_chosen=*/true, deadline, reply_later(group, std::move(answer)));
 }
 
-// Saves a snapshot. After a restart, a member without a snapshot has no state to save until a leader reports what is
-// committed. Such a member waits for four election timeouts before it tries, which gives a new group time to elect a
-// leader.
+// Saves a snapshot. A member that has applied nothing and knows no leader has no state to save yet. It first waits for
+// four election timeouts, so that its group can elect a leader.
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   if (body.is_current) {
     // Save in a later task, because the read barrier's callback runs inside a function of the member.
@@ -328,8 +325,8 @@ void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
   // A new snapshot reuses parts of the previous one. Make the save verify all those parts, because the operator may be
   // about to rely on this snapshot.
   if (!tidies) group->snapshots().doubt_all_parts();
-  // Reply from a task at the end of the snapshot directory's queue. The removal of the older snapshot is ahead in that
-  // queue, so it is finished when the client gets the reply.
+  // Reply only after the older snapshot has been removed. That removal is already in the task queue of the snapshot
+  // directory, so queue the reply behind it.
   auto done = [answer = std::move(answer), tasks = group->snapshots().tasks(),
                life = watch()](Result<raft::SnapshotMeta> saved) mutable {
     if (!saved || life.is_over()) return answer(reply_of(saved ? Error{} : saved.error()));
@@ -381,9 +378,9 @@ void Shard::on(Group& group, net::UpgradeGroup&& body, Instant deadline, Answer 
                        reply_later(group, std::move(go_on)));
 }
 
-// Raises the group's program version: the version of the application's own commands (Options::program_version).
-// Releases of zraft before version 11 cannot read that entry. So it is proposed only once the group has version 11,
-// which stops those releases.
+// Raises the group's program version, which is the version of the application's own commands
+// (Options::program_version). Does nothing before group version 11, because the group may then include a release of
+// zraft that cannot read the log entry for this change.
 void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
   const raft::Version version = group.shared_machine()->version();
   const std::uint32_t before = group.shared_machine()->program_version();
@@ -406,9 +403,8 @@ void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
                        reply_later(group, std::move(answer)));
 }
 
-// Answers when the status of the group's member changes. If the group has no running member here, answers when any
-// member starts on this shard. In that case it waits for at most 2 s, because the group's member may start on another
-// shard.
+// Answers when the status of the group's member changes. If no such member runs on this shard, answers when any member
+// starts here, or within 2 s. That limit is needed because the member may start on another shard.
 void Shard::on(net::AwaitStatus&& body, Instant deadline, Answer answer) {
   Group* group = members_.running(body.group);
   if (group == nullptr) deadline = std::min(deadline, loop_.now() + Duration::seconds(2));
@@ -450,8 +446,8 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       group->add_recent_changes(row, loop_.now());
       changes += row.leader_changes.size();
     }
-    // Report a removed member's last membership only if its own host asks in order to delete the member (`to_delete`).
-    // Other callers could mistake it for the current membership of the group.
+    // Report a removed member's last membership only to a host that is about to delete the member (`to_delete`). Other
+    // callers could mistake it for the group's current membership.
     if (member->kept && body.to_delete == row.self) row.membership = member->kept->membership;
   }
   if (status.peers.empty() && !body.group.empty()) return answer(refusal(body.group));
@@ -472,7 +468,8 @@ void Shard::propose(Group& group, const Flow& flow, const session::Entry& entry,
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
   node::Done done = reply_later(group, std::move(answer));
-  // Open skips the write queue, as it costs the state machine nothing. Close must queue behind its session's writes.
+  // session::Open skips the write queue, because it is no work for the state machine. session::Close must not skip it,
+  // or it would overtake the writes of its session.
   if (std::holds_alternative<session::Open>(entry)) {
     return group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done));
   }
@@ -511,9 +508,9 @@ void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Ins
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
   batch.shares_records = group.shared_machine()->version() >= versions::v13;
   if (body.omits_results) answer = without_large_results(std::move(answer));
-  // with_window() lets the session have more writes in flight, and so more unacknowledged results. Skip it if the state
-  // machine makes its own state durable (can_sync()), because such a machine writes the newest unacknowledged results
-  // to disk with each batch.
+  // with_window() allows more writes in flight, which leaves more results unacknowledged. That is costly for a state
+  // machine that makes its own state durable (can_sync()), because it writes the newest such results to disk with each
+  // batch. So skip with_window() in that case.
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }

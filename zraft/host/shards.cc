@@ -10,7 +10,7 @@
 
 namespace zraft::host {
 
-// Fails if the configured number of shards is out of range, or so low that a shard with groups on disk would not run.
+// Fails if the configured number of shards is out of range, or is lower than the data on disk needs.
 Result<> Shards::check_count() const {
   if (host_.seams.empty() || host_.seams.size() > directories::shards_max) {
     return fail(Code::bad_request, "the number of shards must be from 1 to " + std::to_string(directories::shards_max));
@@ -114,9 +114,9 @@ Result<KeyFinder> Shards::keys_of(const net::RequestBody& request) const {
   return fail(Code::loading, "the group " + group + " does not run on node " + host_.options.name + "; try again");
 }
 
-// Reserves the name `group` for one shard, and returns that shard, so that this host never has two groups with the same
-// name. The name stays reserved while that shard has the group. Meanwhile, further requests to create a group with this
-// name go to the same shard. The shard refuses them, unless the former group has just been destroyed.
+// Reserves the name `group` for one shard, and returns that shard. Until the name is released, every request to create
+// a group with this name goes to that shard, which refuses a duplicate. So this host never has two groups with the same
+// name.
 std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   Place& place = places_.try_emplace(group, Place{.shard = shard_of(id)}).first->second;
   place.ids.insert(id);
@@ -125,10 +125,9 @@ std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   return place.shard;
 }
 
-// Called when a request that may create or remove `group` has ended; see hold_place(). The group's entry in `places_`
-// still exists, because its `in_flight` counts this request. `there` holds the ids of the groups with this name that
-// the shard still has. If no other such request is in flight, forgets all other ids, and releases the name if `there`
-// is empty.
+// Called when a request that may create or remove `group` has ended; see hold_place(). `there` holds the ids of the
+// shard's remaining groups with this name. When the last such request ends, this function forgets the ids that are not
+// in `there`. If `there` is empty, it also releases the name.
 void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   const auto place = places_.find(group);
   if (--place->second.in_flight > 0) return;
@@ -143,10 +142,10 @@ void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   }
 }
 
-// Wraps `answer` for a request that may create or remove a group. Keeps the group's name reserved for the shard
-// `number` until the reply is sent and the group's former state machine has ended. If the name were released earlier,
-// another shard could create a new state machine without waiting for the former one. Call the returned function on the
-// shard's loop.
+// Wraps `answer` for a request that may create or remove a group. Call the returned function on the shard's loop.
+//
+// The group's name stays reserved for the shard `number` until the reply is sent and any old state machine of the group
+// has ended. Otherwise another shard could start a new state machine while the old one still runs.
 Answer Shards::hold_place(std::size_t number, const std::string& group, Answer answer) {
   Answer back = answer_at_host(number, std::move(answer));
   const auto place = places_.find(group);
@@ -170,9 +169,8 @@ void Shards::serve(const std::string& group, net::Request&& request, const roles
     number = shard_of(destruction->group_id);
   } else if (const auto* undo = std::get_if<net::UndoPeer>(&request.body)) {
     number = shard_of(undo->group_id);
-    // An UndoPeer may overtake the StartPeer that it cancels. The shard for that StartPeer cannot be predicted, because
-    // it may be the shard of another group with the same name. So if the group id is unknown here, send the UndoPeer to
-    // all shards.
+    // If the group id is unknown here, the UndoPeer may have overtaken the StartPeer that it cancels. Send the UndoPeer
+    // to all shards, because the StartPeer goes to whichever shard has the group's name reserved when it arrives.
     for (std::size_t other = 0; other < shards_.size() && !has(undo->group_id); ++other) {
       if (other != number) serve_at(other, request, caller, [](const net::Reply&) {});
     }

@@ -20,7 +20,7 @@ class Shards {
 
   // Opens the shards, and blocks meanwhile. The callbacks in `events` run on the host's loop, except for tell_watch.
   [[nodiscard]] Result<> open(const ShardEvents& events);
-  // Calls `loaded` once when all shards have loaded, or with an error for each shard that fails to load.
+  // Loads all shards. On success, calls `loaded` once. Otherwise calls it with the error of each shard that fails.
   void load(const net::Hello& hello, const Shard::Loaded& loaded);
   void close() { shards_.clear(); }
   [[nodiscard]] bool is_loading() const { return loading_ > 0; }
@@ -37,7 +37,7 @@ class Shards {
   }
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
-  // Returns the KeyFinder, which tells the keys that a command or query touches, for the request's group.
+  // Returns the KeyFinder of the request's group. A KeyFinder tells which keys a command or query touches.
   // Errors: not_found, loading. Both make a client try another node.
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
 
@@ -49,8 +49,8 @@ class Shards {
   void post_to(std::size_t shard, Task task);
   // Runs `task` on the host's loop. Call it on the loop of shard `from`.
   void at_host(std::size_t from, node::Task task);
-  // Returns a callback for the loop of shard `from`, which passes its arguments to `then` on the host's loop. If `then`
-  // cannot be copied, the callback may be called only once.
+  // Wraps `then` for use by shard `from`: calling the wrapper on that shard's loop runs `then` on the host's loop, with
+  // the same arguments. If `then` cannot be copied, the wrapper may be called only once.
   template <class Then>
   [[nodiscard]] auto to_host(std::size_t from, Then then) {
     return [this, from, then = std::move(then)](auto... arguments) mutable {
@@ -102,8 +102,8 @@ class Shards {
   node::Lifetime lifetime_;
 };
 
-// References to the parts of a host, for the code that handles connections, checks access and forms groups. The parts
-// outlive that code's objects.
+// The parts of a host that are needed to handle connections, check access and form groups. Each part outlives the
+// objects that hold these references.
 struct HostParts {
   HostContext& host;
   Shards& shards;

@@ -9,7 +9,7 @@
 namespace zraft::host {
 namespace {
 
-// A waiting request outlives its connection, so both the number of waiters and the time of a wait are limited.
+// A request keeps waiting even if its connection closes. So the number of waiters and their waiting time are limited.
 constexpr std::size_t status_waiters_max = 10'000;
 constexpr Duration status_wait_max = Duration::seconds(60);
 

@@ -18,9 +18,9 @@ class StatusChanges {
   StatusChanges(const StatusChanges&) = delete;
   StatusChanges& operator=(const StatusChanges&) = delete;
 
-  // Waits for a change of the status. A counter grows with each change, and `seen` is the value that the caller knows.
-  // Replies with the counter in Reply::index as soon as it differs from `seen`, and at the latest halfway to the
-  // deadline. Errors: busy.
+  // Waits for a change of the status. Each change raises a counter, and `seen` is the last value that the caller knows.
+  // Replies as soon as the counter differs from `seen`, or at the latest halfway to the deadline. Reply::index holds
+  // the counter. Errors: busy.
   void await(raft::Index seen, Instant deadline, node::Done done);
   void on_changed();
 

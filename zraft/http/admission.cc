@@ -9,12 +9,11 @@
 namespace zraft::http {
 namespace {
 
-// A request up to this size needs no reservation, because the memory that is counted for each call covers it.
+// A request up to this size needs no reservation, because the fixed overhead that is counted per request covers it.
 constexpr std::size_t tiny_request_bytes = 512;
 // The shortest time between two attempts to admit the waiting requests.
 constexpr Duration admission_pause = Duration::milliseconds(1);
-// While other requests wait for memory, an admitted request is ended if its client sends no more of the body for this
-// long.
+// The longest pause allowed while a client sends an admitted body. Enforced only while other requests wait for memory.
 constexpr Duration silence_max = Duration::seconds(4);
 constexpr std::size_t socket_bytes = std::size_t{128} << 10;  // Linux's default receive buffer
 
@@ -59,13 +58,13 @@ node::Allowance::Share Admission::take_for_socket(std::size_t request_bytes) con
 void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) {
   last_turn = std::max(last_turn, turn_) + 1;
   const auto added = waiting_.emplace(last_turn, std::move(retry));
-  // If the new request is first in the queue, retry now: it may fit even though the request that it overtook does not.
+  // If the new request is first in the queue, try it now. It may fit even if the requests that it overtook do not.
   if (added == waiting_.begin()) bytes_.room()->notify();
   wait_for_room();
 }
 
-// Schedules the next attempt to admit the waiting requests: when memory is freed, and also on a timer. The timer is
-// needed because the first request in the queue may end while it waits, and must then not block the requests behind it.
+// Schedules the next attempt to admit the waiting requests, both on a timer and for when memory is freed. Without the
+// timer, a request that was abandoned at the front of the queue would block the requests behind it.
 void Admission::wait_for_room() {
   waiter_.wait_until(loop_.now() + silence_max / 8);
   waiter_.wait(bytes_.room());

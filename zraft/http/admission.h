@@ -31,9 +31,9 @@ class Admission {
         : from_(from), memory_(from.bytes_, bytes), running_(from.running_, bytes) {}
 
     void on_input() { silent_ = {}; }
-    // Call this every `interval` while the body is still arriving. The request keeps its memory, but no longer counts
-    // against the limit for the requests that run at once. Returns false if the request must end, because its client
-    // has sent nothing for too long while other requests wait for memory. Requires: the Admission still exists.
+    // Call this every `interval` while the body is still arriving. Returns false if the request must end, because its
+    // client has been silent for too long while other requests wait for memory. After the first call, the request keeps
+    // its memory, but does not count as running until on_complete(). Requires: the Admission still exists.
     [[nodiscard]] bool may_go_on(Duration interval);
     void on_complete() { running_.set(memory_.bytes()); }
 
@@ -55,14 +55,14 @@ class Admission {
   [[nodiscard]] bool admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const;
   // Reserves memory for a request that has already arrived and cannot wait. Returns null if there is no memory.
   [[nodiscard]] std::shared_ptr<Ticket> take(std::size_t request_bytes) const;
-  // Reserves the kernel memory that a socket needs while it is not read. Returns null if there is no memory; the caller
-  // must then refuse the request.
+  // Reserves memory for the socket's kernel buffer, which fills up while the request waits. Returns null if there is no
+  // memory; the caller must then refuse the request.
   [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
-  // Queues a request that must wait for memory. Once the request is first in the queue, calls `retry`, and again
-  // whenever memory is freed, until `retry` returns true. `retry` may call admit().
+  // Queues a request that must wait for memory. `retry` is called when the request is first in the queue, and again
+  // whenever memory is freed, until it returns true. `retry` may call admit().
   //
-  // The queue is served in numbered rounds, with one request of each connection in a round. `last_turn` is the round of
-  // the connection's latest request, initially 0; this call updates it.
+  // Connections take turns: the queue is served in numbered rounds, and each round has at most one request per
+  // connection. `last_turn` is the round of the connection's latest request, initially 0; this call updates it.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
   [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 

@@ -35,9 +35,9 @@ struct Limits {
   // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
   // that uses the most memory is closed.
   node::Allowance memory_bytes = std::size_t{256} << 20;
-  // If `stall_time` is set, answers that clients have not read count against `unread_bytes` instead of `memory_bytes`,
-  // and the application applies backpressure (ConnectionControl::has_room). While such answers use more than half of
-  // `unread_bytes`, a client that reads nothing for `stall_time` is disconnected.
+  // A client that reads nothing for this long is disconnected, but only while more than half of `unread_bytes` is used.
+  // Setting this field also makes unread answers count against `unread_bytes` instead of `memory_bytes`. The
+  // application then applies backpressure (ConnectionControl::has_room).
   std::optional<Duration> stall_time = std::nullopt;
   // The limit for answers that clients have not read; see `stall_time`. If nullopt, it is as large as `memory_bytes`.
   std::optional<node::Allowance> unread_bytes = std::nullopt;
@@ -78,9 +78,9 @@ struct HttpRequest {
   bool has_language = false;    // true if the header Accept-Language is present
   bool has_fetch_mode = false;  // true if the header Sec-Fetch-Mode is present
 
-  // True if a request without TLS may come from a web page. A page can suppress User-Agent and Referer, but it cannot
-  // remove Accept-Language. Nor can it add Sec-Fetch-Mode, which browsers send only with TLS or to localhost. The
-  // fetch() of Node.js sends both Accept-Language and Sec-Fetch-Mode, so it does not count as a page.
+  // True if a request without TLS may come from a web page. A page can hide User-Agent and Referer, but its requests
+  // always have Accept-Language. They lack Sec-Fetch-Mode, which browsers send only with TLS or to localhost. That
+  // tells a page from the fetch() of Node.js, which sends both of these headers.
   [[nodiscard]] bool may_be_of_page() const { return names_browser || (has_language && !has_fetch_mode); }
 };
 
@@ -105,8 +105,8 @@ class HttpAnswer {
   virtual void respond(int status, HttpContent content) = 0;
   // Instead of respond(), sends an answer in parts, with the status 200.
   virtual void write_part(Bytes part) = 0;
-  // Makes the next `size` bytes that write_part() gets form one HTTP/1.1 chunk. If end_parts() is called before that
-  // many bytes were written, it ends the connection.
+  // Joins the next `size` bytes passed to write_part() into one HTTP/1.1 chunk. Calling end_parts() before the chunk is
+  // complete closes the connection.
   virtual void join_parts(std::size_t /*size*/) {}
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;
@@ -134,7 +134,7 @@ class Application {
  public:
   virtual ~Application() = default;
   [[nodiscard]] virtual const Limits& limits() const = 0;
-  // Creates the handler of one request. `answer` lives until the exchange has answered, or until Exchange::detach().
+  // Creates the handler of one request. `answer` is valid until the handler has answered, or its detach() is called.
   [[nodiscard]] virtual std::shared_ptr<Exchange> begin(HttpAnswer& answer) = 0;
   // Returns the admission control for bodies. If null, bodies need no admission, and count against
   // Limits::memory_bytes.

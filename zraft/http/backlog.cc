@@ -9,7 +9,7 @@
 namespace zraft::http {
 namespace {
 
-// Bytes that are already sent may stay at the front of the buffer up to this size, to save copying.
+// To save copying, up to this many bytes may stay at the front of the buffer after they were sent.
 constexpr std::size_t kept_bytes_max = std::size_t{64} << 10;
 constexpr std::size_t kept_capacity_max = std::size_t{4} << 10;  // capacity that an empty backlog may keep
 

@@ -23,8 +23,8 @@ class HttpServer;
 
 class Call final : public Exchange, public std::enable_shared_from_this<Call> {
  public:
-  // `presence` is a token: a stopping server waits as long as a call holds one. The call drops it when it has answered,
-  // or has begun to send events.
+  // The call holds the token `presence` until it has answered or has begun to send events. A stopping server waits
+  // until all such tokens are released.
   Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence);
 
   [[nodiscard]] Request& request() { return request_; }

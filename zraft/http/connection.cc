@@ -17,9 +17,9 @@ namespace {
 
 // Every connection may hold this many bytes of unread answers. Below this amount, its client counts as keeping up.
 constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;
-// A client has proved that it reads once this much was written to it, which is more than socket buffers hold.
+// Socket buffers hold less than this. So if this much was written to a connection, its client must be reading.
 constexpr std::size_t proof_of_reading_bytes = std::size_t{512} << 10;
-// Output up to this size may be a mere ping, so sending it does not show that the client reads its answers.
+// Output up to this size may be only a ping, so it does not count as progress of a client that has unread answers.
 constexpr std::size_t control_bytes_max = 64;
 
 }  // namespace
@@ -79,11 +79,10 @@ std::size_t Connection::memory() const {
   return protocol_->memory() - (all_.application().limits().stall_time ? protocol_->unread_bytes() : 0);
 }
 
-// True if this connection may queue more output, which is so while the unread answers of all connections use less than
-// a certain part of their limit. That part depends on this connection's client:
-//   - half, if the client has a backlog, so that a slow client does not delay those that keep up;
-//   - three quarters, if it keeps up, but has not read enough yet to show that it reads at all;
-//   - the whole limit, if it keeps up and has read `proof_of_reading_bytes`.
+// True if this connection may queue more output. The unread answers of all connections together must be below:
+//   - half of their limit, if this client has a backlog, so that a slow client does not delay the others;
+//   - three quarters of the limit, if this client has no backlog, but has got less than `proof_of_reading_bytes`;
+//   - the whole limit otherwise.
 bool Connection::has_room() const {
   const std::size_t quarters = unread_bytes_ >= small_backlog_bytes      ? 2
                                : written_bytes_ < proof_of_reading_bytes ? 3
@@ -118,8 +117,8 @@ bool Connection::fill() {
   return true;
 }
 
-// Closes only the sending side. After a full close, more request bytes would cause a reset, and the client's kernel
-// could drop the answer.
+// Closes only the sending side. If the socket were fully closed, further bytes from the client would cause a TCP reset,
+// and the client's kernel could drop the answer.
 void Connection::on_all_sent() {
   if (protocol_ == nullptr || !protocol_->is_over() || std::exchange(is_finished_, true)) return;
   pause(false);
@@ -134,7 +133,7 @@ bool Connection::end_input() {
 }
 
 std::optional<Duration> Connection::silence() const {
-  // Never report a connection above the port's limit (a spare one) as idle, because closing it frees no slot.
+  // Never report a spare connection as idle. It is above the port's connection limit, so closing it frees no slot.
   if (is_spare_) return std::nullopt;
   return protocol_ == nullptr || is_finished_ ? std::optional(waited_) : protocol_->silence();
 }

@@ -15,8 +15,8 @@ namespace {
 // A graceful shutdown first waits this long, so that requests that are already on their way can arrive.
 constexpr Duration time_to_leave = Duration::milliseconds(50);
 constexpr Duration look_pause = Duration::milliseconds(5);
-// The limit on spare connections (those accepted only for health checks and metrics) while file descriptors are scarce.
-// The log and the links to other nodes need the descriptors.
+// The limit on spare connections (accepted only for health checks and metrics) while file descriptors are scarce. It is
+// low, to leave descriptors for the log and for the links to other nodes.
 constexpr std::size_t last_spares_max = 4;
 constexpr std::size_t large_write_bytes = std::size_t{256} << 10;
 constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
@@ -86,8 +86,8 @@ void Connections::remove(const Connection& connection) {
   connections_.pop_back();
 }
 
-// Returns how many bytes a connection may queue for its socket at once. Whatever a full socket does not accept stays in
-// memory. So the size is smaller when memory is short, to keep all queues together within the limit.
+// Returns how many bytes a connection may queue for its socket at once. The result is smaller when the port is short of
+// memory, because queued bytes stay in memory while the socket is full.
 std::size_t Connections::write_size() const {
   return shared_->inbound_bytes < shared_->bytes_max / 4 ? large_write_bytes : small_write_bytes;
 }
@@ -118,8 +118,8 @@ void Connections::stop() {
   application_->on_stopped();
 }
 
-// Starts the timer, unless it is already set. A connection counts each check as one elapsed interval, so a second timer
-// would shorten its timeouts.
+// Starts the timer for check(), unless it is running. Connections measure time by counting checks, so a second timer
+// would shorten their timeouts.
 void Connections::check_later() {
   if (timer_ != node::TimerId{}) return;
   timer_ = loop_.wake_at(loop_.now() + application_->limits().check_interval, [weak = weak_from_this()] {
@@ -130,7 +130,7 @@ void Connections::check_later() {
 void Connections::check() {
   timer_ = {};
   const Instant now = loop_.now();
-  // Iterates backwards: a closed connection is replaced by the last one in the list, which was checked already.
+  // Iterate backwards, because closing a connection moves the list's last element into its slot.
   for (std::size_t at = connections_.size(); at-- > 0;) {
     const std::shared_ptr<Connection> connection = connections_[at];
     connection->check(now);

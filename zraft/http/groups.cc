@@ -12,7 +12,7 @@
 namespace zraft::http {
 namespace {
 
-// With this many groups open, opening another closes the least recently used idle one.
+// The limit on open groups. At the limit, the least recently used idle group is closed before another one is opened.
 constexpr std::size_t groups_max = 100;
 constexpr Duration left_check_interval = Duration::milliseconds(500);
 
@@ -60,8 +60,8 @@ void GroupRequests::check_store(Then<Result<>> then) {
   });
 }
 
-// Calls `cancel` once the client of `caller` has disconnected. It checks on a timer instead of at once, because a
-// client that has closed only its sending side looks the same, but still awaits its answer.
+// Calls `cancel` soon after the client of `caller` has disconnected. The delay is intended. A client that has closed
+// only its sending side also looks disconnected, and the delay gives its request time to finish.
 void GroupRequests::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel) {
   if (caller.expired()) return;
   loop_.wake_at(loop_.now() + left_check_interval,

@@ -33,14 +33,14 @@ class GroupRequests {
   // Runs the query. `then` gets an answer whose type matches the query, or an error.
   void read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice,
             Then<Result<kv::Answer>> then);
-  // Commits the transaction. Here and in repeat(), `caller` may be null. If it is set, the request is cancelled soon
-  // after that call's client has disconnected.
+  // Commits the transaction. If `caller` is not null, the request is cancelled soon after the HTTP client of `caller`
+  // has disconnected. The same holds for repeat().
   void commit(const net::Requesters& requesters, const kv::Transaction& transaction,
               Then<Result<client::Committed>> then, const CallPtr& caller = nullptr);
-  // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
+  // Checks that the group is a key-value store. Call it before a write, which another state machine could misinterpret.
   void check_store(Then<Result<>> then);
-  // Sends a request and retries it as needed. The request must be one whose duplicates the group detects. `refresh` may
-  // update the request before each attempt.
+  // Sends a request and retries it as needed. `refresh` may update the request before each attempt.
+  // Requires: the group detects duplicates of this request.
   void repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then,
               Then<net::RequestBody&> refresh = nullptr, const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
@@ -76,9 +76,9 @@ class Groups {
   // `node` holds the client settings that all groups share. It names no group.
   Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, roles::Guard& guard);
 
-  // Refuses the call if it is already clear that the client may not send `wanted` to this group. Otherwise restricts
-  // `wanted` to the client's own sessions, and passes it to `then` with the group's GroupRequests. That object lives at
-  // least as long as the call.
+  // Calls `then` with the group's GroupRequests, which lives at least as long as the call. `then` also gets `wanted`,
+  // restricted to the client's own sessions. If the client is already known to lack the rights for `wanted`, refuses
+  // the call instead.
   void open(const CallPtr& call, const std::string& group, net::RequestBody wanted, Then then);
   // Like open(), for a write to the keys of the group that the request names.
   void open_to_write(const CallPtr& call, const kv::Command& wanted, Then then);

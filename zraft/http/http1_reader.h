@@ -21,8 +21,8 @@ class Http1Reader {
   explicit Http1Reader(const Limits& limits)
       : head_bytes_max_(limits.header_bytes), body_bytes_max_(limits.body_bytes), needs_host_(limits.needs_host) {}
 
-  // Takes bytes from the front of `input`. Returns true when request() is complete; call next() before the next one.
-  // After an error, the connection must end, because its next bytes have no meaning.
+  // Takes bytes from the front of `input`. Returns true when request() is complete. Call next() before reading another
+  // request. After an error, the connection must end, because its further bytes cannot be parsed.
   [[nodiscard]] std::expected<bool, HttpProblem> take(BytesView& input);
   void next();
 
@@ -33,8 +33,8 @@ class Http1Reader {
   // Returns true, only once, if the client waits for "100 Continue" before it sends the body.
   [[nodiscard]] bool take_expectation();
   [[nodiscard]] bool is_between_requests() const { return state_ == State::head && text_.empty(); }
-  // Returns the expected size of the body. The size of an incomplete chunked body is unknown. For such a body, returns
-  // the sum of the chunk sizes so far if that is at most `small_bytes`, and otherwise the limit Limits::body_bytes.
+  // Returns the expected size of the body. While a chunked body is incomplete, the result is an estimate: the sum of
+  // the chunk sizes so far, or Limits::body_bytes if that sum exceeds `small_bytes`.
   [[nodiscard]] std::size_t body_bytes(std::size_t small_bytes) const;
   [[nodiscard]] std::size_t memory() const { return text_.size() + request_.body.size(); }
 

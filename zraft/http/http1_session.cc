@@ -62,7 +62,7 @@ bool Http1Session::receive(BytesView input) {
 // Starts the requests in `input` in order, and stops at the first one that is not answered at once.
 void Http1Session::take(BytesView& input) {
   while (!input.empty() && exchange_ == nullptr && !is_last_ && !is_paused_ && output_.size() < output_max) {
-    // Restart the timeout only when a request begins, because it limits the time for the whole request to arrive.
+    // The timeout covers the arrival of the whole request, so restart it only when a request begins.
     if (reader_.is_between_requests()) waited_ = {};
     const auto taken = reader_.take(input);
     is_head_ = reader_.request().method == "HEAD";
@@ -76,8 +76,8 @@ void Http1Session::take(BytesView& input) {
   }
 }
 
-// Reserves memory for the body of the arriving request. Returns false if the request must wait for memory. For a small
-// body, the reservation is put off until the body is complete, because a chunked body may still grow.
+// Reserves memory for the body of the arriving request. Returns false if the request must wait for memory. A small body
+// gets its reservation only when it is complete, because a chunked body's final size is unknown until then.
 bool Http1Session::admit() {
   const Admission* const admission = application_.admission();
   const std::size_t size = reader_.body_bytes(Admission::small_bytes);
@@ -130,7 +130,7 @@ void Http1Session::start_request() {
   if (is_answered_) end_request();
 }
 
-// Compacts `waiting_` only when most of it is consumed, so many small requests need little copying.
+// Handles the input in `waiting_`. To save copying, drops the consumed bytes only when they are half of the buffer.
 void Http1Session::take_waiting() {
   BytesView input = BytesView(waiting_).substr(taken_);
   take(input);
@@ -152,7 +152,7 @@ void Http1Session::end_request() {
 }
 
 // Called when the client has closed its sending side. Returns true if an answer will still be sent. A request in
-// progress is not cancelled, because programs such as nc close their side right after sending it.
+// progress continues, because programs such as nc close their sending side right after the request.
 bool Http1Session::end_input() {
   is_input_over_ = true;
   if (exchange_ == nullptr) return !output_.is_empty();
@@ -163,14 +163,14 @@ std::optional<Duration> Http1Session::silence() const {
   return exchange_ == nullptr && !is_paused_ ? std::optional(waited_) : std::nullopt;
 }
 
-// This function may destroy `exchange_`, the handler of an answered request. That is safe, because it runs in a loop
-// task of its own, so no function of the handler is on the stack.
+// produce() may destroy `exchange_`, the handler of an answered request. That is safe: produce() runs in its own loop
+// task, so no function of the handler is on the stack.
 void Http1Session::produce(Bytes& out, std::size_t size_max) {
   if (exchange_ != nullptr && is_answered_) end_request();
   if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) take_waiting();
   if (output_.is_empty()) return;
   output_.move_to(out, std::min(output_.size(), size_max));
-  // The client is still receiving an answer, so restart the idle timeout, unless the timeout of a new request runs.
+  // Sending output restarts the idle timeout. But if a new request is arriving, `waited_` times that request instead.
   if (reader_.is_between_requests()) waited_ = {};
   if (!output_.is_empty()) return;
   if (exchange_ != nullptr && !is_answered_) exchange_->on_sent();

@@ -58,9 +58,9 @@ void HttpSession::commit(const kv::Transaction& transaction, GroupRequests::Then
   });
 }
 
-// Sends a write in the session. Its sequence number is the time on this node's clock plus `ahead`. Another node with a
-// clock that is further ahead may have acknowledged a higher number for the same session. The group then refuses this
-// write as bad_request, and the write is retried with a larger `ahead`.
+// Sends a write in the session. The sequence number is this node's clock time plus `ahead`. That number can be too low
+// if the session has also written through a node whose clock is ahead. The group then refuses the write as bad_request,
+// and this function retries with a larger `ahead`.
 void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
                         const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);

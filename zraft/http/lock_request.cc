@@ -60,9 +60,9 @@ void LockRequest::begin() {
   enter();
 }
 
-// Renews the session periodically, apart from the lock request's other steps, because those may wait behind large
-// writes. The renewal also detects that the session has ended. The queue of the lock's waiters may not show that: after
-// the group was recreated, the key of an old session stays in the queue for a while.
+// Renews the session periodically. This runs independently of the request's other steps, which may wait behind large
+// writes. A failed renewal also reveals that the session has ended. The lock's queue is not reliable for that, because
+// an old session's key stays there for a while after the group was recreated.
 void LockRequest::keep_alive_later() {
   loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
     const auto self = weak.lock();
@@ -111,8 +111,8 @@ void LockRequest::give_up(const Error& why) {
 void LockRequest::decide(const client::Candidates& queue) {
   const auto own = queue.find(key_);
   if (own == queue.all().end() || has_expired_) {
-    // If this request has not written the session's key in the queue (`made_` is 0), another request of the session
-    // has, and has since removed the key. So enter the queue again.
+    // If `made_` is 0, the session's key in the queue belonged to another request of the same session. That request has
+    // now removed the key, so enter the queue again.
     if (made_ == 0 && !has_expired_ && !call_->is_left()) return enter();
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
@@ -123,9 +123,8 @@ void LockRequest::decide(const client::Candidates& queue) {
   own->item.version == made_ ? leave(queue.all().front().item, std::move(refusal)) : end(std::move(refusal));
 }
 
-// Removes this session from the lock's queue, and then answers with `refusal`. The removal takes effect only if
-// `holder` still has the lock. Otherwise this session may have got the lock, and another of its requests may rely on
-// that.
+// Removes this session from the lock's queue, and then answers with `refusal`. If `holder` has lost the lock meanwhile,
+// reads the queue again instead. This session may then hold the lock, and its other requests may rely on holding it.
 void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
   session_.group().commit(
       requesters_, kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),

@@ -41,7 +41,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void end(Response response);
 
   const CallPtr call_;
-  // The client in whose name the node acts. Cleared when the client loses its rights; the node then uses its own.
+  // The client in whose name the node acts. Cleared when the client loses its rights; the node then acts as itself.
   net::Requesters requesters_ = call_->requesters();
   const HttpSession session_;
   node::Loop& loop_;

@@ -16,8 +16,7 @@ namespace {
 
 constexpr Duration monitor_timeout = Duration::seconds(2);
 constexpr Duration cluster_age_max = Duration::milliseconds(500);
-// The cluster status is cached for at least this time multiplied by the number of members, because each member's status
-// costs its node time.
+// The minimum time to cache the cluster status, per member. A larger cluster's status takes more work to collect.
 constexpr Duration cluster_age_for_each = Duration::microseconds(500);
 
 }  // namespace
@@ -42,7 +41,7 @@ NodeMonitor::NodeMonitor(node::Loop& loop, client::AsyncClient& client, host::Em
   loop_.post(host::while_alive(lifetime_, [this] { sample(); }));
 }
 
-// While the host does not answer, there are no samples, and the plots have a gap.
+// Takes a sample of the host's load. While the host does not answer, the dashboard's plots have a gap.
 void NodeMonitor::sample() {
   access_.read_host_load(
       host::while_alive(lifetime_, [this](const monitoring::Load& load, std::optional<std::uint64_t> lag) {

@@ -31,17 +31,17 @@ class NodeMonitor {
     bool is_read_only = false;
   };
 
-  // The first host of `client` must be this node. `client` reaches the other nodes over the network. Requires: the
-  // references outlive this object, and the loop does not run while this object is destroyed.
+  // `client` is used to ask the nodes for their status, and its first host must be this node. Requires: the references
+  // outlive this object, and the loop does not run while this object is destroyed.
   NodeMonitor(node::Loop& loop, client::AsyncClient& client, host::EmbeddedAccess& access, Options options);
 
-  // Builds the overview as JSON (overview.h). With many groups this is slow, so the function may run on any thread.
+  // Builds the overview as JSON (overview.h). This is slow with many groups. It is safe to call on any thread.
   using MakeOverview = MoveOnlyFunction<std::string()>;
   // Calls `then` within seconds, with the number of members in the cluster and a function that builds the overview.
   // Concurrent callers share one round of status requests.
   void overview(OverviewScope scope, MoveOnlyFunction<void(std::size_t members, MakeOverview make)> then);
-  // Calls `then` within seconds with the text of zraft's own metrics (see add_node()), without memory metrics and
-  // addresses. The text is empty if the node does not answer.
+  // Passes zraft's own metrics (see add_node()) to `then` as text, within a few seconds. The text omits memory metrics
+  // and addresses. It is empty if the node does not answer.
   void metrics(MoveOnlyFunction<void(std::string)> then);
 
  private:

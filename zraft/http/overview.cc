@@ -70,7 +70,7 @@ Json problems_json(const std::vector<Problem>& problems) {
   return {{"listed", std::move(list)}, {"more", kinds.size() - std::min(kinds.size(), overview_problems_max)}};
 }
 
-// For each resource, the member that has used the largest part of it.
+// For each resource, lists the member that is closest to its limit.
 Json resources_json(const std::vector<MemberStatus>& rows) {
   Json list = Json::array();
   for (const node::Resource resource : node::resources) {

@@ -21,10 +21,10 @@ namespace zraft::http {
          path.starts_with("/grpc.health.v1.Health/");
 }
 
-// True if a spare connection, which is one above the port's connection limit, answers a request for this path.
+// True if this path is served even on a spare connection, that is, a connection above the port's connection limit.
 [[nodiscard]] inline bool is_for_spares(std::string_view path) { return is_probe(path) || path == "/metrics"; }
 
-// The error text with which a spare connection refuses all other requests.
+// The error text for a request on a spare connection, if is_for_spares() is false for its path.
 constexpr const char* too_many_connections = "this node has too many connections: ask another node, or try again later";
 
 // What a protocol needs of its connection.

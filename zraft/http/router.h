@@ -28,16 +28,16 @@ struct Route {
 class Router {
  public:
   void add(Route route) { routes_.push_back(std::move(route)); }
-  // Returns the route that matches the request, and sets `request.name`. Errors: not_found, bad_request. The error text
-  // lists the valid choices.
+  // Returns the route that matches the request, and sets `request.name`. Errors: not_found (unknown path or method),
+  // bad_request (unknown or repeated parameter).
   [[nodiscard]] Result<const Route*> find(Request& request) const;
 
  private:
   std::vector<Route> routes_;
 };
 
-// Returns a bad_request error that says that `name` is not in `known`, and suggests the closest name. `kind`: the kind
-// of name, for example "parameter".
+// Returns the bad_request error for a `name` that is not in `known`. The error suggests the closest known name. `kind`
+// says what the name stands for, for example "parameter".
 [[nodiscard]] Error unknown(std::string_view kind, const std::string& name, const std::vector<std::string_view>& known);
 
 }  // namespace zraft::http

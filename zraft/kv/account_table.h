@@ -34,8 +34,8 @@ class AccountTable {
 
   // True if the roles of the user together grant the access in `use` to all of its keys.
   [[nodiscard]] bool allows(BytesView user, const KeyUse& use) const;
-  // Returns the first key after `key` that the user's roles do not cover (`no_end` if there is no such key), or nullopt
-  // if the roles do not cover `key`. The view is valid until the next call.
+  // Returns the end of the contiguous key range that the user may access, starting at `key`. The end is exclusive, or
+  // `no_end` if unbounded. Returns nullopt if the user may not access `key`. The view is valid until the next call.
   [[nodiscard]] std::optional<BytesView> covered_until(const User& user, BytesView key, bool is_write) const;
 
   // Applies the change. If the change is not allowed, returns the reason and leaves the table unchanged.

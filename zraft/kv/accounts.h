@@ -107,9 +107,9 @@ struct Caller {
   Bytes name = {};  // the user's name, or the SHA-256 of the token
   // The auth revision in the caller's JWT, if it has one. If Accounts::revision is newer, the caller may access no key.
   std::optional<std::uint64_t> revision = {};
-  // Restricts the leases of a client whose zraft roles (roles/roles.h) allow only some key prefixes. The client may use
-  // a lease only if every key of that lease has one of these prefixes. An empty list means no restriction. The
-  // restriction adds to the etcd user's permissions, and also applies while etcd's authentication is off.
+  // If not empty, the client may use a lease only if all keys of that lease have one of these prefixes. The prefixes
+  // come from the client's zraft roles (roles/roles.h). They are checked in addition to the etcd user's permissions,
+  // and even while etcd's authentication is off.
   std::vector<KeyPrefix> lease_keys = {};
   static void list(auto& self, auto& fields) { fields(self.kind, self.name, self.revision); }
   friend bool operator==(const Caller&, const Caller&) = default;

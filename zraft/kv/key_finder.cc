@@ -42,8 +42,8 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
   return keys_in(decode_query(bytes), false, CountsLeases);
 }
 
-// True if the command may change users or roles. A command can start with a prefix that names its caller (signed_by()).
-// If a second such prefix follows, the result is true, because it could hide a change of the accounts.
+// True if the command may change users or roles. Skips one prefix that names the caller (signed_by()). A command with a
+// second such prefix counts as a change, because that prefix could hide one.
 bool changes_accounts(BytesView command) {
   const BytesView message = split_signed(command).message;
   return is_account_command(message) || is_signed(message);

@@ -17,7 +17,7 @@ constexpr char command_tag = 6;
 constexpr char query_tag = 4;
 constexpr char result_tag = 4;
 
-// The variant tags and list lengths that the fast paths below need, because they read and write messages without
+// Variant tags and list lengths of the encoding. The fast paths below use them to read and write messages without
 // building the structs.
 constexpr std::uint8_t native_put_number = 1;
 constexpr std::uint8_t txn_number = 1;

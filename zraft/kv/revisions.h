@@ -79,9 +79,8 @@ struct MvccKeyValue {
 // number of the positive id that differs from it only in the sign bit.
 constexpr std::uint64_t lease_bit = std::uint64_t{1} << 63;
 constexpr std::uint64_t sessions_end = std::uint64_t{1} << 53;
-// A lease with a negative id has the owner number `id ^ negative_lease_mask`. The ids 0xda40... to 0xda5f... are an
-// exception, because the result would be the number of a session. The mask puts this exception on ids that people are
-// unlikely to choose.
+// A lease with a negative id has the owner number `id ^ negative_lease_mask`. For the ids 0xda40... to 0xda5f..., that
+// number would collide with a session's, so it is not used. The mask is chosen so that people rarely pick these ids.
 constexpr std::uint64_t negative_lease_mask = 0xda40'0000'0000'0000;
 
 constexpr bool has_own_number(std::int64_t lease) {
@@ -152,8 +151,8 @@ struct DeleteOperation {
   friend bool operator==(const DeleteOperation&, const DeleteOperation&) = default;
 };
 
-// A condition of a Txn, which holds if it is true for each key of the range. For a missing key, the revisions, the
-// write count and the lease compare as 0, and a comparison of the value fails.
+// A condition of a Txn. It holds if it is true for each key of the range. A missing key counts as having 0 for its
+// revisions, write count and lease. Comparing the value of a missing key is always false.
 struct Comparison {
   enum class Of : std::uint8_t { writes, create_revision, mod_revision, value, lease, last = lease };
   enum class Is : std::uint8_t { equal, greater, less, not_equal, last = not_equal };
@@ -240,8 +239,8 @@ struct RevokeLease {
   static void list(auto& self, auto& fields) { fields(self.lease); }
   friend bool operator==(const RevokeLease&, const RevokeLease&) = default;
 };
-// Restarts the time to live of each listed lease. Since group version 12, this message is also a query. The leader then
-// restarts the times without writing a log entry, which is safe because the next leader restarts them all anyway.
+// Restarts the time to live of each listed lease. Since group version 12, it can also be sent as a query, which writes
+// no log entry. That is safe because a new leader restarts the time to live of all leases anyway.
 struct RenewLeases {
   static constexpr std::size_t at_once = 10'000;  // maximum number of leases that a node sends in one request
 
@@ -261,9 +260,9 @@ struct EndLeases {
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const EndLeases&, const EndLeases&) = default;
 };
-// Records how much of its time to live each lease has used, so that a later leader gives it only the remaining time.
-// Skips a lease that was renewed after the log index `renewed`. After a checkpoint, the lease's next renewal must be a
-// command, not a query. Available since group version 13.
+// Records how much of its time to live each lease has used, so that a later leader grants only the remaining time. A
+// lease is skipped if it was renewed after the log index `renewed`. After a checkpoint, the next RenewLeases for the
+// lease must be sent as a command, not as a query. Available since group version 13.
 struct CheckpointLeases {
   struct Running {
     std::int64_t lease = 0;
@@ -282,8 +281,8 @@ struct Compact {
   static void list(auto& self, auto& fields) { fields(self.revision); }
   friend bool operator==(const Compact&, const Compact&) = default;
 };
-// Makes the store keep a history of its changes from now on. If the store already has a history, the command only gives
-// it the chance to drop history that is too old.
+// Makes the store keep a history of its changes from now on. If the store already has a history, the command is a
+// no-op, except that the store may drop expired history while applying it.
 struct KeepHistory {
   static void list(auto&, auto&) {}
   friend bool operator==(const KeepHistory&, const KeepHistory&) = default;
@@ -343,8 +342,8 @@ struct Granted {
 };
 // The result of RenewLeases: the time to live of each lease in seconds, or 0 if the lease does not exist.
 struct Renewed {
-  // This value in `seconds` means that a renewal sent as a query must be repeated as a command. The log may hold an
-  // entry that ends or checkpoints the lease.
+  // This value in `seconds` means that the renewal was sent as a query, and must be repeated as a command. That happens
+  // if the lease has a checkpoint, or if the log may hold an entry that ends or checkpoints the lease.
   static constexpr std::int64_t needs_command = -1;
   Revision revision = 0;
   std::vector<std::int64_t> seconds = {};
@@ -384,15 +383,15 @@ struct ReadChanges {
   KeyRange keys = {};
   bool wants_previous = false;
   std::uint32_t page_bytes = 0;
-  // The number of changes of the revision `from` that the reader has already seen, and that the answer skips. If this
-  // field is set, the answer may end in the middle of a revision. Otherwise the answer has only whole revisions, so a
-  // large revision may not fit. Builds before group version 10 refuse a query that sets this field.
+  // How many changes of the revision `from` to skip, because the reader has already seen them. Setting this field also
+  // allows the answer to end in the middle of a revision. Without it, a revision may be too large for one answer.
+  // Builds before group version 10 refuse a query that sets this field.
   std::optional<std::uint64_t> passed = {};
   // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
   // `passed` is set. Builds before group version 10 refuse `among`.
   std::vector<KeyRange> among = {};
-  // If set, the answer also has compacted changes that the queried member has not freed yet. This serves a watch that
-  // began before the compaction. Requires: `among` is not empty.
+  // If set, the answer includes changes that are already compacted, as long as the queried member still has them in
+  // memory. This is for a watch that began before the compaction. Requires: `among` is not empty.
   bool wants_compacted = false;
   static void list(auto& self, auto& fields) {
     fields(self.from, self.keys, self.wants_previous, self.page_bytes);
@@ -408,9 +407,9 @@ struct ReadLease {
   static void list(auto& self, auto& fields) { fields(self.lease, self.wants_keys); }
   friend bool operator==(const ReadLease&, const ReadLease&) = default;
 };
-// Lists one page of the leases granted or renewed after the log index `after`, ordered by that index. For the next
-// page, set `after` to the `renewed` of the last lease. Stop at Leases::is_last_page(). An empty page may never come,
-// because each renewal lists its lease again.
+// Lists one page of leases, ordered by the log index of their grant or last renewal. The page starts after the index
+// `after`. For the next page, set `after` to the last lease's `renewed`. Stop at Leases::is_last_page(), not at an
+// empty page: renewals keep moving leases to the end of the list, so an empty page may never come.
 struct ReadLeases {
   // The number of leases in a full page. A page can be longer, because it never splits the leases of one log entry.
   static constexpr std::size_t page_size = 10'000;
@@ -436,14 +435,14 @@ struct ReadAlarms {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
 };
-// One step of a long read that takes several queries. For such a read, the queried member keeps a fixed copy of the
-// store, called a hold (machines/rules/held_states.h). A hold is local to that member, so it works at any group
-// version. Builds older than group version 11 refuse this query.
+// One step of a long read that takes several queries. The queried member keeps a frozen copy of the store for that
+// read, called a hold (machines/rules/held_states.h). A hold is not replicated, so the group's version does not matter.
+// But the member's build must support group version 11, or it refuses this query.
 struct Hold {
   enum class Step : std::uint8_t {
-    // For some seconds, the member keeps all revisions that are readable now in memory. Answer: Overview.
+    // Keeps the currently readable revisions in memory for some seconds, even if they get compacted. Answer: Overview.
     keep,
-    // The member makes its copy, which includes compacted revisions still in memory. Answer: Overview of the copy.
+    // Makes the frozen copy, including compacted revisions that are still in memory. Answer: Overview of the copy.
     freeze,
     read,     // runs `operations` on the held state. Answer: TxnResult, or Refusal
     release,  // ends the hold. Answer: Overview
@@ -470,8 +469,8 @@ struct Changes {
   Revision revision = 0;  // the store's current revision
   Revision next = 0;      // all changes before this revision have been reported
   std::vector<ChangeOfKey> changes = {};
-  // How many changes of the revision `next` this answer and earlier ones have covered, including changes of keys that
-  // were not asked for. Pass it as ReadChanges::passed to continue.
+  // The position within the revision `next` at which to continue; pass it as ReadChanges::passed. It counts all changes
+  // covered so far in that revision, including changes of keys that were not asked for.
   std::uint64_t passed = 0;
   std::uint64_t account_changes = 0;  // the current Accounts::changes, or 0 if authentication is off
   static void list(auto& self, auto& fields) {
@@ -552,8 +551,8 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] Bytes encode(const RevisionQuery& query);
 [[nodiscard]] Bytes encode(const RevisionAnswer& answer);
 
-// Each of these functions tells whether `bytes` is the kind of message in its name. It looks only at the leading tag
-// bytes, and does not validate the rest.
+// These functions test which kind of message `bytes` holds. They look only at the leading tag bytes, and do not
+// validate the rest.
 [[nodiscard]] bool is_revision_command(BytesView bytes);
 [[nodiscard]] bool is_revision_query(BytesView bytes);
 [[nodiscard]] bool is_configure(BytesView bytes);
@@ -566,8 +565,8 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 // a renewal, and reads of a lease's remaining time. Their answers are small.
 [[nodiscard]] bool is_urgent(BytesView bytes);
 
-// The decoders fail with bad_request for commands and queries, which come from a client, and with corrupt for outcomes
-// and answers, which come from a server.
+// Errors of the decoders: bad_request for a command or query, which comes from a client; corrupt for an outcome or
+// answer, which comes from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);
 // Like decode_revision_command(), but leaves the values of puts empty to avoid copying them.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command_without_values(BytesView bytes);

@@ -28,8 +28,8 @@ struct StoreUsage {
   std::uint64_t memory_bytes = 0;    // the part of the data and the history that is always in memory
   std::uint64_t held_bytes = 0;      // the memory in use at this member, including history not freed yet
   std::uint64_t deletion_bytes = 0;  // how much a deletion of all keys would add to `held_bytes`
-  // True if an operator's quota lets the data take up to twice the default quota in memory. That requires a store that
-  // keeps large values on disk, and a quota that was not set with etcd's meaning (EtcdRules::quota).
+  // True if an operator has set a quota, and the store keeps large values on disk. The store's memory limit is then
+  // twice the default quota. False if the operator's quota has etcd's meaning (EtcdRules::quota).
   bool has_chosen_quota = false;
   std::uint64_t counted_bytes = 0;   // the size of the store, as the quota counts it
   std::uint64_t quota_bytes = 0;     // the `counted_bytes` at which the store refuses writes; 0: no limit
@@ -45,7 +45,7 @@ struct StoreUsage {
   std::optional<std::uint64_t> default_quota;  // nullopt before group version 10, which added this setting
   // The current revision if the store numbers its revisions as etcd does. Nullopt if it uses log indexes as revisions.
   std::optional<std::uint64_t> revision;
-  // The time from which the store has memory to free. The store does that work only when it applies a command.
+  // When the store's next cleanup is due, such as freeing old history. A cleanup runs only while a command is applied.
   std::optional<ClusterTime> upkeep_at;
   std::optional<ClusterTime> lease_due;  // before this time, no lease is overdue or needs a checkpoint
   std::uint64_t keys = 0;
@@ -65,13 +65,14 @@ class Store {
   [[nodiscard]] virtual StoreUsage usage() const = 0;
   // Returns the etcd users who have the role `root`, or an empty list if authentication is off.
   [[nodiscard]] virtual std::vector<Bytes> root_users() const { return {}; }
-  // Called when the leader is about to answer the log entries from index `first` on, or to answer queries. A lease that
-  // these requests grant or renew starts its time to live at `now`, because a client counts that time from the answer.
+  // Called just before the leader answers queries, or the writes from log index `first` on. If these requests grant or
+  // renew a lease, its time to live starts at `now`. That matches the client, which counts from the answer.
   virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;
-  // Returns commands for the leader to propose. Each command ends one lease that is overdue at `now`, unless that lease
-  // is renewed first. The last command may instead be a CheckpointLeases for other leases. A call may leave out some
-  // overdue leases, and may move StoreUsage::lease_due to a later time. `since` is the start of the leader's term, at
-  // which every time to live restarts. Requires: `since` never decreases.
+  // Returns the commands that the leader should propose to end the leases that are overdue at `now`, one per lease. A
+  // CheckpointLeases for other leases may follow. Some overdue leases may be left for a later call. The call may also
+  // move StoreUsage::lease_due to a later time.
+  //
+  // `since` is the start of the leader's term, when every time to live restarted. Requires: `since` never decreases.
   [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;
 };
 

@@ -42,11 +42,11 @@ struct StoreSettings {
 // Records which settings of a store have the same meaning as etcd's flags, instead of zraft's own meaning. Available
 // since group version 11.
 struct EtcdRules {
-  // If true, StoreSettings::chosen_quota works like etcd's quota (0: no limit). It limits the smallest size that an
-  // etcd database with the same data and history could have. `default_quota` then limits the store's memory separately.
+  // If true, StoreSettings::chosen_quota works like etcd's quota (0: no limit). It then applies to a lower bound on the
+  // size of an etcd database with the same data and history. `default_quota` separately limits the store's memory.
   bool quota = false;
-  // If true, a retention by age or by revisions keeps each revision as long as etcd might keep it. The flag also
-  // changes the retention `off` if `chosen_quota` is 0: the store then compacts when its memory is full.
+  // If true, a retention by age or by revisions never drops a revision earlier than etcd would. Also, with the
+  // retention `off` and a `chosen_quota` of 0, the store still compacts when its memory is full.
   bool retention = false;
   static void list(auto& self, auto& fields) { fields(self.quota, self.retention); }
   friend bool operator==(const EtcdRules&, const EtcdRules&) = default;

@@ -19,12 +19,11 @@ constexpr std::int64_t timeouts_until_removed = 10;
 // from quiescing for a few timeouts.
 constexpr std::int64_t timeouts_between_asks_max = 32;
 
-// A membership index beyond any real one. A pre-vote request with this index claims a newer membership than any leader
-// has, so no leader replies that the sender was removed.
+// A membership index beyond any real one. With this index, the sender of a pre-vote request seems to know a newer
+// membership than the leader. So the leader does not reply that the sender was removed.
 constexpr raft::Index future_membership{UINT64_MAX};
 
-// Sends a pre-vote request, to wake `other`. The request names no term, because the term of a failed member may not be
-// durable.
+// Wakes `other` with a pre-vote request. The request has no term, because a failed member's term may not be durable.
 void ask_for_leader(node::Transport& transport, raft::NodeId self, raft::NodeId other, raft::Index membership) {
   if (other == self) return;
   transport.send(
@@ -52,8 +51,8 @@ RemovalProbe::RemovalProbe(node::Loop& loop, node::Transport& transport, raft::N
   check_after(pause_);
 }
 
-// True if the group may not have added this member yet. The probe then stays silent, because the group would reply that
-// the member was removed.
+// True if it is possible that the group has not added this member yet. The probe then sends nothing, because the group
+// would wrongly reply that the member was removed.
 bool RemovalProbe::is_joining() const {
   return membership().find(self_) == nullptr && !raft::was_removed(membership(), self_);
 }
@@ -80,9 +79,9 @@ void RemovalProbe::check_after(Duration pause) {
   timer_ = loop_.wake_at(loop_.now() + pause, [this] { check(); });
 }
 
-// Calls `removed_` if a notice of removal has stood for long enough, and otherwise probes the other members if no
-// leader is heard. A notice may be forged. So after a notice, this runs once per election timeout to wake the leader,
-// whose heartbeats cancel a false notice.
+// Calls `removed_` if a notice of removal is old enough and no leader was heard since. Otherwise probes the other
+// members while no leader is heard. A notice may be forged, so while one is pending, the probe repeats every election
+// timeout. That wakes the leader, whose heartbeats cancel a false notice.
 void RemovalProbe::check() {
   if (notified_at_ && election_timeout_ * timeouts_until_removed <= loop_.now() - *notified_at_) return removed_();
   if (election_timeout_ <= loop_.now() - leader_heard_) ask();

@@ -18,7 +18,7 @@ namespace {
 constexpr Duration pause_min = Duration::seconds(1);
 constexpr Duration pause_max = Duration::seconds(10);
 constexpr Duration gap_timeout = Duration::seconds(10);
-// A message whose term is further ahead than this is forged or corrupt. raft::Core has the same limit.
+// A message is forged or corrupt if its term exceeds the member's by more than this. raft::Core has the same limit.
 constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;
 
 // The newest membership in the log.
@@ -57,7 +57,7 @@ void Repair::resume(PreparedPeer failed) {
   damaged_ = std::move(failed.damaged);
   lacks_snapshot_ = failed.lacks_snapshot;
   snapshot_min_ = std::max(failed.snapshot_min, recovered_.snapshot_min());
-  // The first attempt starts at once.
+  // The first attempt at a repair may fetch a snapshot at once. Later attempts wait for `pause_`.
   next_ = pause_ == pause_min ? loop_.now() : loop_.now() + pause_;
   if (is_transient) {
     timer_ = loop_.wake_at(loop_.now() + pause_, retry_);
@@ -89,8 +89,8 @@ void Repair::ask() {
   }
 }
 
-// A damaged member sends its snapshots only to the nodes of the group's members, because without its store it cannot
-// check the rights of other callers.
+// A damaged member offers its snapshots only to nodes that host a member of the group. Other callers need access
+// rights, which the member cannot check while its store is not running.
 bool Repair::may_offer(raft::NodeId to, const node::Principal* caller) const {
   const raft::Member* const asker = membership().find(to);
   return lacks_snapshot_ && asker != nullptr && (caller == nullptr || is_node_of(*asker, *caller));
@@ -118,8 +118,8 @@ void Repair::receive(const raft::Message& message, const std::string& host, cons
     if (!led_since_) led_since_ = loop_.now();
     if (gap_timeout <= loop_.now() - *led_since_) return give_up_gap();
   }
-  // The transfer is stuck if all missing chunks are damaged at the sender too. Try to start this member then, because
-  // the chunks received so far may have repaired its own snapshot.
+  // The transfer is stuck if the sender's copies of all missing chunks are damaged too. In that case, try to restart
+  // this member: the chunks received so far may be enough to repair its own snapshot.
   if (snapshots_->is_stuck()) return retry_soon();
   // Fetch from the sender of this message instead. The previous source may be down, or its snapshot may end before this
   // member's log begins.
@@ -127,8 +127,8 @@ void Repair::receive(const raft::Message& message, const std::string& host, cons
   snapshots_->fetch({.from = message.from, .last = {}, .term = recovered_.hard_state.term}, {});
 }
 
-// Fetches a snapshot from the sender of `message`. First writes the message's term to the log if that term is newer, as
-// a running member would. Otherwise the member's next start would refuse a snapshot from that term.
+// Fetches a snapshot from the sender of `message`. If the message has a newer term, first writes that term to the log.
+// Without this write, the member would refuse a snapshot from the newer term when it restarts.
 void Repair::fetch(const raft::Message& message, const std::string& address) {
   is_writing_ = true;
   log_ = shard_.wal->log_of(entry_.log);
@@ -139,22 +139,22 @@ void Repair::fetch(const raft::Message& message, const std::string& address) {
     write.hard_state = recovered_.hard_state;
   }
   const auto written = [this, from = message.from, term = recovered_.hard_state.term, address](const Result<>& how) {
-    // Do not fetch if the write has failed, which stops the host. Nor fetch if the term has changed or the member was
-    // started again during the write.
+    // Do not fetch if the write has failed; the host stops in that case. Also do not fetch if, during the write, the
+    // term has changed or the member has restarted.
     if (!how || term != recovered_.hard_state.term || !std::exchange(is_writing_, false)) return;
     if (snapshots_ == nullptr) {
       snapshots_ = snapshots_of(shard_, entry_, {.complete = {}, .damaged = damaged_, .index_min = snapshot_min_});
     }
     snapshots_->learn(from, address);
-    // Whether the fetch succeeds or fails, the member starts again, which checks its files.
+    // Restart the member even if the fetch has failed. The restart checks the member's files again.
     const auto fetched = [this](const Result<raft::SnapshotMeta>&) { retry_soon(); };
     snapshots_->fetch({.from = from, .last = {}, .term = term}, while_alive(lifetime_, fetched));
   };
   log_->write(std::move(write), node::Durability::durable, while_alive(lifetime_, written));
 }
 
-// Discards all entries of a log from which damage has removed some. That is safe because the leader has all committed
-// entries. Writing the truncation also lets the shared log remove its damaged files.
+// Discards all entries of a log that has a gap caused by damage. That is safe because the leader has all committed
+// entries. The truncation also lets the log that all groups share remove its damaged files.
 void Repair::give_up_gap() {
   recovered_.hard_state.is_incomplete = true;
   recovered_.later.clear();
@@ -174,8 +174,8 @@ void Repair::release_gap() {
   shard_.wal->log_of(entry_.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
 }
 
-// Calls `retry_` in a later task, because `retry_` may destroy the caller, such as the member's transport or
-// `snapshots_`.
+// Calls `retry_` in a later task. `retry_` may destroy an object that is now on the call stack, such as the member's
+// transport or `snapshots_`.
 void Repair::retry_soon() { loop_.post(while_alive(lifetime_, retry_)); }
 
 }  // namespace zraft::host

@@ -37,8 +37,8 @@ class Repair {
   // Handles a message from another member. `host` is the sender's address, and `bulk_address` is the address at which
   // the sender serves snapshots. Each may be empty.
   void receive(const raft::Message& message, const std::string& host, const std::string& bulk_address);
-  // Called when the member is removed from its group. If its log has lost entries, nothing needs them any more, so this
-  // lets the shared log remove the damaged files.
+  // Call when the member is removed from its group. Declares that entries lost from its log are no longer needed, so
+  // that the log shared by all groups can remove its damaged files.
   void release_gap();
 
   [[nodiscard]] const raft::Recovered& log() const { return recovered_; }
@@ -69,7 +69,7 @@ class Repair {
   std::vector<raft::Position> damaged_;  // the positions of the damaged snapshots
   bool lacks_snapshot_ = false;
   raft::Index snapshot_min_;
-  // Since when this member has been hearing from a leader without getting a snapshot from any member.
+  // When this member began to wait for a snapshot although it hears from a leader. Reset while a snapshot is arriving.
   std::optional<Instant> led_since_;
   // The sender of the last message. ask() contacts this member too, because the damaged log may have lost all
   // membership entries.

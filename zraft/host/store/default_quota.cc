@@ -18,14 +18,12 @@ std::int64_t quota_within(std::int64_t room) {
   return std::max<std::int64_t>(std::min(room, room_max) / (parts + 1) * parts, 1);
 }
 
-// Returns the memory that this store may use at the member that has reported `room`: the store's size plus the free
-// memory there.
+// Returns the memory that this store may use at one member: the store's size plus the free memory in the member's
+// report `room`. The result is at most `room.total`. A member that lags or is down would otherwise get too large a
+// result, because it holds only part of the store.
 //
-// `room.unaccounted` is memory that the member's process holds without a known use. A majority of the voters has at
-// least `usual` bytes of such memory. Any excess over `usual` is considered temporary, and counts as free.
-//
-// The result is capped at `room.total`, because a member that is down or lags holds less of the store, and so reports
-// too much free memory.
+// `room.unaccounted` is memory that the member's process holds for no known purpose, and `usual` is the amount of it
+// that most voters have. Any excess over `usual` is considered temporary, and counts as free.
 std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std::uint64_t usual) {
   const auto passing = static_cast<std::int64_t>(
       std::min<std::uint64_t>({room.lost, room.unaccounted - std::min(room.unaccounted, usual), room_max}));
@@ -35,11 +33,10 @@ std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std:
 
 enum class Standing : std::uint8_t { counts, on_trial, too_small, overfull };
 
-// Classifies a member that has less memory than most voters. The member lowers the group's quota only if the result is
-// `counts`. `for_store` is the memory that the store may use at this member.
+// Classifies a member that has less memory than most voters. Only with the result `counts` does the member lower the
+// group's quota. `for_store` is the memory that the store may use at this member.
 //
-// A voter with enough memory for the current quota is never `too_small`. If the data does not fit there, the store is
-// simply full.
+// A voter with enough memory for the current quota gets `counts` even if the data does not fit: the store is just full.
 Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
   using Age = node::Room::Age;
   if (!is_voter && room.total < store.bytes) return Standing::too_small;
@@ -53,11 +50,11 @@ Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_
   return room.age == Age::lasting ? Standing::counts : Standing::on_trial;
 }
 
-// True if the memory that the store may use at a member (`for_store`) is too little in all three respects: it cannot
-// hold the store with a margin, it is far below what the current quota needs, and it is far below `of_majority`.
-//
-// This happens if the node's other stores take the memory, for example when the member joins or restarts with less
-// memory. It does not happen to a node that fills up gradually, because such a node lowers the quota step by step.
+// True if other stores have taken too much of a member's memory. `for_store`, the memory left for this store, is then:
+//   - too little to hold the store with a margin, and
+//   - far below what the current quota needs, and
+//   - far below `of_majority`, the same figure for a majority of the voters.
+// This can happen when a member joins or restarts. A member that fills up gradually lowers the quota in steps instead.
 bool is_overfull(const StoreSize& store, std::int64_t for_store, std::int64_t of_majority) {
   const std::int64_t own = quota_within(for_store);
   return own < quota_with_margin(store.needed) && std::cmp_less(quota_with_margin(own), store.quota) &&
@@ -70,7 +67,7 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   if (membership.voters.empty()) return {};
   const auto report_of = [&room_of](raft::NodeId id) { return room_of(id).value_or(node::Room{}); };
   const std::uint64_t usual = raft::quorum_value(membership, [&](auto id) { return report_of(id).unaccounted; });
-  // Applies `value_of` to the voters' reports, and returns the least value that a majority of them does not exceed.
+  // Returns the median of `value_of` over the voters' reports: the least value that a majority does not exceed.
   const auto of_majority = [&](const auto& value_of) {
     return -raft::quorum_value(membership, [&](auto id) { return -value_of(report_of(id)); });
   };
@@ -94,8 +91,8 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   }
   if (least == room_max && store.quota == 0) return result;
   const auto quota = static_cast<std::uint64_t>(quota_within(least));
-  // Do not raise the quota while any member has not reported its memory, has lost too much of it to other stores
-  // (is_overfull()), or has just had its memory reduced, perhaps only briefly.
+  // Do not raise the quota while a member has not reported its memory, or is overfull (is_overfull()). Nor raise it
+  // just after a member's memory limit was reduced.
   result.bytes = (result.is_complete && may_rise) || store.quota == 0 ? quota : std::min(quota, store.quota);
   return result;
 }

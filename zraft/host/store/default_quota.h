@@ -28,7 +28,7 @@ namespace zraft::host {
 constexpr std::int64_t room_max = INT64_MAX / 16;
 constexpr std::uint64_t quota_steps = 16;  // a leader ignores a change of less than 1/16 of the quota
 
-// Returns the quota that a store of `bytes` fills to 80 %, the level at which warnings begin.
+// Returns the quota at which a store of size `bytes` would be 80 % full. Warnings begin at that level.
 constexpr std::int64_t quota_with_margin(std::int64_t bytes) { return bytes + (bytes / 4); }
 
 struct StoreSize {

@@ -44,8 +44,8 @@ void LeaseExpiry::on_answering(raft::Index first) {
   if (const auto now = node_.core().cluster_time(loop_.now())) store_.on_answered(first.value, *now);
 }
 
-// Calls `then` after `pause`. If the timer fires late, the process was stalled and renewals may be waiting in its
-// sockets, so this waits a little longer.
+// Calls `then` after `pause`. If the timer fires late, the process was stalled, and lease renewals may be unread in its
+// sockets. The call is then delayed a little more, so that the renewals are read first.
 void LeaseExpiry::after(Duration pause, node::Task then) {
   loop_.cancel(leadership_->timer);
   leadership_->due = loop_.now() + pause;
@@ -68,9 +68,9 @@ void LeaseExpiry::check_leases() {
   });
 }
 
-// Proposes `ends`, the commands that end expired leases, but first gives delayed renewals time to arrive. Renewals may
-// be queued behind the writes in progress. So this proposes a no-op behind those writes, and waits for it. It then
-// pauses, and the pause is longer if the no-op was slow.
+// Proposes `ends`, the commands that end expired leases, after giving delayed renewals time to arrive. A renewal may be
+// queued behind the writes in progress. So the function first waits for a no-op that it queues behind those writes.
+// Then it pauses; the slower the no-op was, the longer the pause.
 void LeaseExpiry::await_writes(std::vector<Bytes> ends) {
   auto then = [this, life = leadership_->lifetime.watch(), began = loop_.now(),
                ends = std::move(ends)](const node::Reply& reply) mutable {

@@ -12,7 +12,7 @@ namespace zraft::host {
 namespace {
 
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
-// The memory that a node needs without any data: the program itself, plus the least memory that it keeps free.
+// The memory that a node needs without any data: the program itself, plus the node's minimum of free memory.
 constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
@@ -43,9 +43,8 @@ std::int64_t StoreMemoryPool::total() const {
 
 // Returns the pool's total memory and its free memory (`left`).
 //
-// A store that keeps its values on disk and has a quota set by an operator is special: it may use twice the sum of its
-// size and `left`. `doubled` is the size of such stores. If there are any, `left` is reduced so that twice the sum
-// still fits into the node's memory.
+// Some stores (kv::StoreUsage::has_chosen_quota) may grow to 2 * (their size + `left`). If the pool has such stores,
+// `left` is reduced so that this growth still fits into the node's memory.
 node::Room StoreMemoryPool::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
   const std::int64_t total = this->total();
@@ -103,15 +102,14 @@ void QuotaManager::on_applied() {
   tend();
 }
 
-// Returns the store's size, or its larger size from before a recent shrinking. The other members' reports of free
-// memory may be older than the shrinking, and then match the larger size.
+// Returns the store's size. For a few seconds after the store has shrunk, returns the earlier size instead, because the
+// other members' reports of free memory may still date from before the shrinking.
 std::uint64_t QuotaManager::recent_bytes() const {
   return std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0);
 }
 
-// Updates `reports_`: the members' reports of free memory that have not changed since the store shrank. Such a report
-// is too low, because the member will have more free memory once it has applied the deletions. A member that is down
-// never sends a new report.
+// Updates `reports_`, which lists the reports of free memory that date from before the store shrank. Such a report is
+// too low, because its member frees memory when it applies the deletions. If the member is down, the report stays.
 void QuotaManager::note_reports(bool shrinks) {
   std::erase_if(reports_, [this](const auto& one) {
     return member_.transport.room_of(one.first).value_or(node::Room{}).left != one.second.left;
@@ -137,8 +135,8 @@ void QuotaManager::count(std::uint64_t bytes, bool is_doubled, std::uint64_t cho
   set(unfilled_, claim - std::min(claim, bytes), &room_->unfilled);
 }
 
-// The store lacks a reservation if its quota is too large to reserve, or if the node's free memory does not cover all
-// reservations. The latter includes the case that other stores had taken the memory before the quota was set.
+// The store lacks a reservation in two cases: its quota is too large to reserve, or the node's free memory does not
+// cover the reservations of all stores. The second case arises, for example, if other stores took the memory first.
 bool QuotaManager::lacks_reserve() const {
   if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
   return claimed_ == 0 || std::cmp_less(room_->now().reserved, room_->unfilled.load());
@@ -151,10 +149,10 @@ void QuotaManager::warn_of_reserve() {
   say(LogLevel::warning, client::problem_of_reserve(member_.shard.options.name));
 }
 
-// Returns `room`, with the memory that the node's other stores have reserved no longer counted as free.
+// Returns `room` after subtracting the reservations of the node's other stores from the free memory.
 //
-// A store that keeps its values on disk and has a quota set by an operator (`has_chosen_quota`) may use twice the quota
-// that is computed from the result. So the free memory is halved for such a store.
+// If this store may use twice its default quota (kv::StoreUsage::has_chosen_quota), the free memory is also reduced to
+// leave space for that doubling.
 std::optional<node::Room> QuotaManager::without_reserve_of_others(std::optional<node::Room> room) const {
   if (!room || room->claimed <= claimed_) return room;
   const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);
@@ -171,7 +169,7 @@ std::optional<node::Room> QuotaManager::room_of(raft::NodeId member) const {
   const auto recent = static_cast<std::int64_t>(recent_bytes());
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
-    // This node's own value reflects the store's present size, so convert it to the size recent_bytes().
+    // `own.left` is based on the store's present size. Subtract the extra memory that the size `recent` would take.
     own.left -= recent - static_cast<std::int64_t>(bytes_);
     own.age = member_.shard.own_room.note(own.total, 0, loop_.now());
     return own;
@@ -234,10 +232,10 @@ void QuotaManager::tend() {
   if (wanted) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
-    // A small store normally gets no quota. It does get one if the node tracks its memory (node::MemoryAccount) and the
-    // store keeps a history, for two reasons. First, the quota also limits results, which can be many times as large as
-    // the store. Second, the quota shows later leaders how much memory the members had. For that reason, the first
-    // leader waits a while for all members' reports before it sets the quota.
+    // Even a small store gets a quota if it keeps a history and the node tracks its memory (node::MemoryAccount):
+    //   - The quota also limits the size of results, which can be many times as large as the store.
+    //   - The quota tells later leaders how much memory the members had. So before the first quota is set, the leader
+    //     waits a while for the memory reports of all members.
     const bool is_always_named = room_ != nullptr && room_->account != nullptr && usage.has_history;
     awaits_reports = is_always_named && named == 0 && !is_complete && loop_.now() - began_ < time_for_first_reports;
     const bool matters = named != 0 || (is_always_named && !awaits_reports) ||
@@ -245,9 +243,8 @@ void QuotaManager::tend() {
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
-  // From `upkeep_at` on, applying any command frees memory in the store, so propose one that changes nothing else.
-  // KeepHistory is such a command only if the store already has a history. Otherwise it would start one, and so change
-  // which revisions can be read.
+  // The store has memory to free, but does so only when it applies a command. So propose a command without other
+  // effects. Do not use KeepHistory for a store without a history, because that command would start one.
   if (usage.upkeep_at && *usage.upkeep_at <= *now) {
     return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
   }
@@ -269,7 +266,7 @@ void QuotaManager::tend() {
   });
 }
 
-// The proposal is posted, because this function may run inside a callback of the node.
+// Proposes in a later task, because this function may run inside a callback of the node.
 void QuotaManager::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
   const auto go_on = while_alive(lifetime_, [this] {

@@ -33,9 +33,9 @@ namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards.
 struct StoreMemoryPool {
-  // `its_account` tracks the node's memory use and limit, and may be null. If it is given, the pool's total scales with
-  // that limit. Memory that the node sets aside so that it could delete all keys (MemoryKind::reserve) then does not
-  // count as free.
+  // `its_account` tracks the node's memory use and limit, and may be null. With an account, the pool's total scales
+  // with the node's limit. The pool's free memory then excludes the node's reserve for deleting all keys
+  // (MemoryKind::reserve).
   explicit StoreMemoryPool(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
   [[nodiscard]] node::Room now() const;
   // The memory limit that a node needs to hold all stores of the pool with a safe margin. 0 if `account` is null.
@@ -47,7 +47,8 @@ struct StoreMemoryPool {
   const std::int64_t first_limit;  // the node's memory limit when the pool was created
   const std::int64_t first_total;
   std::atomic<std::int64_t> used = 0;
-  // The part of `used` in stores that may use twice the default quota; see kv::StoreUsage::has_chosen_quota.
+  // The part of `used` that belongs to stores that may use twice their default quota
+  // (kv::StoreUsage::has_chosen_quota).
   std::atomic<std::int64_t> doubled = 0;
   std::atomic<std::int64_t> claimed = 0;   // the memory that stores reserve for quotas set by an operator
   std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that is not used yet
@@ -66,12 +67,13 @@ class QuotaManager {
 
   // Call when the member has applied entries or a snapshot.
   void on_applied();
-  // Returns the store's quota. If it has none yet, returns the one that the leader would derive from the members'
-  // memory. 0 means no quota.
+  // Returns the store's quota; 0 means no quota. If no quota is set yet, returns the default quota that the leader
+  // would derive from the members' memory.
   [[nodiscard]] std::uint64_t quota() const;
   // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // True if an operator has set the store's quota, and other stores of the node may take the memory that it needs.
+  // True if an operator has set the store's quota, but the node cannot reserve the memory for that quota. Other stores
+  // of the node may then take this memory.
   [[nodiscard]] bool lacks_reserve() const;
   [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
   [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
@@ -107,7 +109,7 @@ class QuotaManager {
   // The store's size before it last shrank. recent_bytes() uses this size until `peak_until_`.
   std::uint64_t peak_bytes_ = 0;
   Instant peak_until_;
-  // The members' reports of free memory that have not changed since the store shrank.
+  // The members' reports of free memory that are outdated, because they date from before the store shrank.
   std::map<raft::NodeId, Report> reports_;
   std::vector<raft::NodeId> told_small_;
   const Instant began_ = loop_.now();

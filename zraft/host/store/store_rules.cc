@@ -33,8 +33,8 @@ class StoreRules final : public MachineRules {
   void on_answering(raft::Index first) override { leases_.on_answering(first); }
   void on_saved() override { quota_manager_.on_applied(); }  // a snapshot may have changed the store's usage
 
-  // A store with a history serves etcd clients. They read and watch at any member without contacting the leader, and
-  // expect that member to know of a write as soon as the writer does. So the leader announces each commit.
+  // If the store has a history, makes the leader announce each commit to the followers at once. Such a store serves
+  // etcd clients, which read and watch at any member and expect to see a write as soon as it is acknowledged.
   void on_state_changed() override {
     usage_ = store_.usage();
     if (usage_.has_revisions && std::exchange(roots_read_at_, usage_.account_changes) != usage_.account_changes) {
@@ -91,8 +91,8 @@ class StoreRules final : public MachineRules {
   void on_restricted(const net::Reply& reply) override { users_.note_restriction(reply); }
 
  private:
-  // Reports the store's root users to the host, but only once the store has applied the changes of users in its log.
-  // Until then, a restarted store may know an older list of root users than the one that the host has saved.
+  // Reports the store's root users to the host. After a restart, the report waits until the store has applied all
+  // changes of users in its log. An earlier report could replace the host's saved list with an older one.
   void tell_roots() {
     if (!untold_roots_ || !users_.are_known()) return;
     member_.shard.events.roots_read(member_.entry.group_id, *std::exchange(untold_roots_, {}));

@@ -67,9 +67,11 @@ Error unknown_users() {
           "or use the certificate of root or of its node"};
 }
 
-// Adds a prefix to the request's command or query that names `client` as the caller. Removes any caller that the client
-// has named itself. It does so even while authentication seems to be off, because this member may lag. Returns the
-// rights that the store must confirm before the request is served, if any. Errors: denied.
+// Marks the request's command or query as coming from `client`, if authentication is on. Returns the rights, if any,
+// that the store must confirm before the request is served. Errors: denied.
+//
+// Always removes a caller name that the client has put into the message. This member may lag, so it cannot be sure that
+// authentication is off.
 Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
   if (const auto* writes = std::get_if<net::SessionWrites>(&request)) {
@@ -79,8 +81,7 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   const Message message(request);
   const kv::Signed sent = message.exists() ? kv::split_signed(message.bytes()) : kv::Signed();
   if (kv::is_signed(sent.message)) return fail(Code::denied, "only a node may send a request in the name of a user");
-  // Only a node may renew leases by a query. A query needs only the right to read, so any reader could otherwise keep
-  // any lock alive.
+  // Only a node may renew leases by a query. Otherwise any client with read access could keep any lock alive.
   if (!client.may_be_host && !roles::is_write(request) && kv::is_renewing_query(sent.message)) {
     return fail(Code::denied, "only a node may renew leases by a query: send the command instead");
   }
@@ -125,8 +126,8 @@ std::optional<kv::ChangeAccounts> change_of_accounts_in(BytesView message) {
   return change == nullptr ? std::nullopt : std::optional(std::move(*change));
 }
 
-// True if the command may take a right away. That includes granting a permission, which replaces the earlier one for
-// the same keys.
+// True if the command may take a right away. Even granting a permission may, because it replaces an earlier permission
+// for the same keys.
 bool may_restrict(BytesView command) {
   const auto change = change_of_accounts_in(kv::split_signed(command).message);
   if (!change) return false;
@@ -135,8 +136,8 @@ bool may_restrict(BytesView command) {
          !std::holds_alternative<kv::GrantRole>(change->what);
 }
 
-// Returns the index of the last unapplied entry that changes access rights. Returns 0 if there is none, or if
-// authentication is off after that entry. `is_on` says whether authentication is on in the applied state.
+// Returns the index of the last unapplied entry that changes access rights, or 0 if there is none. Also returns 0 if
+// that entry leaves authentication off. `is_on` says whether authentication is on before the unapplied entries.
 raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
   raft::Index last;
   for_unapplied_commands(core, [&](raft::Index index, BytesView bytes) {
@@ -144,8 +145,8 @@ raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
     const auto change = change_of_accounts_in(message);
     if (!change) return;
     const auto* const switched = std::get_if<kv::SetAuthentication>(&change->what);
-    // An entry that turns authentication off takes effect only if it comes from root. A caller with a token counts as
-    // root here, because the etcd port has already checked it.
+    // Only root can turn authentication off. Treat a caller with a token as root, because the etcd port has checked the
+    // token before it proposed the entry.
     const bool is_root = caller.kind == kv::Caller::Kind::token || caller.name == kv::root_name;
     if (switched != nullptr && (switched->is_on || is_root)) is_on = switched->is_on;
     last = is_on ? index : raft::Index{};
@@ -212,8 +213,8 @@ StoreUsers::StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::str
   if (usage_.has_revisions) last_change_ = last_change_of_users(member_.core(), usage_.account_changes != 0);
 }
 
-// True once the entry at `last_change_` is applied. That index is capped at the end of the log, because a leader may
-// have truncated the log.
+// True if the entry at `last_change_` is applied. If a leader has truncated the log before that index, it is enough
+// that the whole log is applied.
 bool StoreUsers::are_known() const {
   return std::min(last_change_, member_.core().log().last().index) <= member_.core().applied();
 }
@@ -239,9 +240,9 @@ Result<> StoreUsers::check_restrictions() const {
   return {};
 }
 
-// Lets the request use only leases whose keys all lie within `prefixes`. From group version 14 on, the prefixes are
-// added to the request (kv::Caller::lease_keys). In an older group, other members may not understand them, so this
-// returns a check that queries the leases first.
+// Lets the request use only leases whose keys all lie within `prefixes`. From group version 14 on, adds the prefixes to
+// the request (kv::Caller::lease_keys), so that the store enforces them. An older group may not understand that field.
+// There, this function instead returns a check that looks up the request's leases beforehand.
 Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                                                      net::RequestBody& request) {
   if (version >= versions::v14) {
@@ -260,18 +261,18 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
                   node::ReadMode::follower);
 }
 
-// Refuses a request that needs a check of user rights while this member's list of users may be out of date. That
-// includes local reads that a node sends for its clients, because the store checks the rights for those too. Root is
-// not refused, because root always exists while authentication is on.
+// While this member's list of users may be out of date, refuses requests that depend on user rights. Local reads are
+// refused even if a node sends them, because the store checks the rights of the node's client. Requests of root are
+// never refused, because root always exists while authentication is on.
 Result<MachineRules::Check> StoreUsers::admit(const node::Principal* sender, net::RequestBody& request) {
   const bool is_trusted = sender == nullptr || trusts(*sender);
   if (sender == nullptr || sender->common_name != kv::root_name) {
     const bool is_local = is_local_read(request);
     const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request));
     const bool has_certificate = !is_trusted && !(sender->names.empty() && sender->common_name.empty());
-    // check_restrictions() fails while this member has not yet applied a forwarded write that took rights away. Reads,
-    // writes and session requests (is_for_member()) skip that check here: a write goes on to the leader, and a read is
-    // checked where it is served.
+    // Refuse the request if this member has forwarded a write that took rights away, and has not applied it yet. Reads,
+    // writes and session requests (is_for_member()) are exempt here: writes go on to the leader, and local reads get
+    // the same check later.
     const bool lacks_restriction = needs_users && !is_for_member(request) && !check_restrictions();
     if (lacks_restriction || (needs_users && !are_known()) || (is_local && has_certificate && is_joining())) {
       return std::unexpected(unknown_users());

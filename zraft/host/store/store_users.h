@@ -40,13 +40,14 @@ class StoreUsers {
   [[nodiscard]] Result<MachineRules::Check> admit_root(const node::Principal& sender);
   // False until the store has applied all changes of users that were in the log when the member started.
   [[nodiscard]] bool are_known() const;
-  // Call with the leader's reply to a forwarded write that may take rights away. Until this member has applied that
-  // entry, it must not authorize reads from its own state, so check_restrictions() fails with `loading`.
+  // Call with the leader's reply to a forwarded write that may take rights away. check_restrictions() then fails with
+  // `loading` until this member has applied that write. This keeps the member from authorizing reads with old rights.
   void note_restriction(const net::Reply& reply);
   [[nodiscard]] Result<> check_restrictions() const;
 
  private:
-  // True if `client` is a node that may name any user as the caller of a message, or if the store cannot have users.
+  // True if `client` may send messages in the name of any user. That holds for this node and for the nodes of the
+  // group's members. It holds for every client if the store does not support users.
   [[nodiscard]] bool trusts(const node::Principal& client) const;
   // True if the member may have only the beginning of the group's log. It may then not know yet that users exist.
   [[nodiscard]] bool is_joining() const;

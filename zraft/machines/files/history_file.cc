@@ -137,8 +137,8 @@ class RecordReader {
     return false;
   }
 
-  // True if the item is valid as part of the state on which the file's changes are replayed. Such an item must be older
-  // than all changes. Since begin_change() also checks the order of the changes, each key's revisions stay sorted.
+  // True if the item is valid for the initial state, to which the file's changes are then applied. The item must be
+  // older than all these changes, so that the revisions of each key stay sorted.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
     const bool is_possible = item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
     return is_possible && std::cmp_less(item.revision, numbers_.compacted.value);

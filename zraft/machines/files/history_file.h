@@ -38,7 +38,7 @@ enum class HistoryKeys : std::uint8_t { here, in_parts };
 // Requires: the map has a history, and `leases` is LeaseTable::all(). Errors: those of the writer.
 [[nodiscard]] Result<> write_history_file(const VersionedMap& values, std::span<const kv::LeaseState> leases,
                                           node::SnapshotWriter& writer, HistoryKeys keys = HistoryKeys::here);
-// Returns the revision of the store from the first bytes of the file, without verifying them. Errors: corrupt.
+// Reads the store's revision from `start`, the first bytes of the file. Verifies no checksum. Errors: corrupt.
 [[nodiscard]] Result<kv::Revision> revision_in_history_file(BytesView start);
 // Errors: corrupt, with the offset; unsupported (another version); those of the reader.
 [[nodiscard]] Result<Contents> read_history_file(node::SnapshotReader& reader);

@@ -58,7 +58,7 @@ class BlockWriter {
     size_ += bytes.size();
   }
   // Call before appending the large values, so that the file's parity (parity.h) covers them. Returns the file offset
-  // at which the range covered by the parity begins.
+  // from which the parity covers the file.
   std::uint64_t begin_values() {
     if (parity_) return 0;
     parity_.emplace();
@@ -88,9 +88,9 @@ class BlockWriter {
   std::optional<Parity> parity_;
 };
 
-// Reads one file in the format of part_files.h, and repairs damage if it can. If the SnapshotReader reports that the
-// file is damaged, this class bypasses that reader and relies on the file's own checksums. If one of them is wrong, it
-// searches for the damaged 4 KiB of the file, and corrects them with the parity (parity.h).
+// Reads one file in the format of part_files.h, and repairs damage if it can. If the SnapshotReader reports damage,
+// this class reads the file directly and verifies the checksum of each block itself. If a checksum is wrong, the class
+// finds the damaged 4 KiB range and corrects it with the parity (parity.h).
 class BlockReader {
  public:
   BlockReader(node::SnapshotReader& reader, std::string file) : reader_(reader), file_(std::move(file)) {}
@@ -112,8 +112,8 @@ class BlockReader {
   [[nodiscard]] bool has_full_parity() const { return version_ == part_file_version_with_parity; }
   [[nodiscard]] bool has_damage() const { return unverified_ != nullptr; }
 
-  // Declares that `bytes` more bytes at the end of the file are not blocks of records, but values or parity. Returns
-  // the offset at which the blocks now end.
+  // Moves the end of the record blocks back by `bytes`, because those last bytes hold values or parity. Returns the new
+  // end offset.
   std::uint64_t end_before(std::uint64_t bytes) {
     if (bytes > size_ - offset_) in_.fail();
     return size_ -= failed() ? 0 : bytes;
@@ -194,8 +194,8 @@ class BlockReader {
     return {};
   }
 
-  // Tries to correct the header with the parity. Succeeds only for format 3: in older formats the parity does not cover
-  // the header, so the correction gives no valid header.
+  // Tries to correct the header with the parity. This can succeed only in format 3, because the parity of older formats
+  // does not cover the header.
   bool correct_header() {
     const auto as_read = std::pair(version_, offset_);
     parity_ = Parity::of(*unverified_, {0, file_size_});
@@ -207,9 +207,9 @@ class BlockReader {
     return false;
   }
 
-  // Tries to correct the damaged block of records that starts at the offset `begin`. The parity can correct any one
-  // 4 KiB range of the file, but does not show which range is damaged. So this function tries each range that the
-  // failed read has touched. Those ranges cover the whole block, unless the block's length field is damaged.
+  // Tries to correct the damaged block of records that starts at the offset `begin`. The parity can correct any one 4
+  // KiB range of the file, but does not show which range is damaged. So this function tries each range that the failed
+  // read of the block has touched.
   bool correct_block(std::uint64_t begin) {
     const std::uint64_t end = std::max(offset_, begin + block_head_size);
     parity_ = Parity::of(*unverified_, {0, file_size_});
