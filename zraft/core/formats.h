@@ -33,7 +33,7 @@ struct Snapshot {
   Bytes state;
 };
 
-// A checksum of the group's first membership, which tells apart two groups with one id. 0 until this member learns it.
+// A checksum of the group's first membership. It tells apart two groups that have the same id. 0: not known yet.
 using Origin = std::uint32_t;
 
 // Format 2 adds records with several entries. A message or write without such a record is still marked as format 1.
@@ -64,7 +64,7 @@ struct RepeatedFields {
   raft::NodeId self;
   Origin origin = 0;
   raft::HardState hard_state;
-  Duration promise;  // for how long a leader's lease may still rely on this member after it stops
+  Duration promise;  // how long a lease that this member has granted to a leader may still last
 };
 // Returns the hard state of a member that create() or join() has just made.
 [[nodiscard]] inline raft::HardState first_hard_state(bool joins) {

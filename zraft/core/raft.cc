@@ -168,15 +168,14 @@ class CoreMember final : public Raft {
   // The writes that were handed to the user, from the oldest that is not reported as stored up to the newest.
   std::deque<Unstored> unstored_;
   bool begins_anew_ = true;  // the next write has a snapshot, and replaces all earlier writes
-  // What the core has requested to store, but was not handed to the user yet.
+  // The data that the core has asked to store, and that has not been handed to the user yet.
   std::optional<raft::Write> due_;
   raft::WriteId written_;  // the last write id that the core knows to be durable
-  // The number of a write that replaces all earlier writes (Write::begins_anew), while the user has not reported it as
-  // stored. Later writes are held back until then. Otherwise the user could append one to the old file, and then delete
-  // that file.
+  // The number of a write with Write::begins_anew that the user has not reported as stored yet. Later writes are held
+  // back until that report. Otherwise the user could append a later write to the old file, and then delete that file.
   std::optional<std::uint64_t> awaited_;
-  // The number of the write that must be stored before the user is told to restore the core's snapshot. Until then, the
-  // entries after the snapshot wait in `waiting_`. So a state machine on disk is never ahead of the log.
+  // The user is told to restore the core's snapshot only after the write with this number is stored. This keeps a state
+  // machine on disk from getting ahead of the log. Meanwhile, the entries after the snapshot wait in `waiting_`.
   std::optional<std::uint64_t> restored_after_ = first_write_;
   std::vector<raft::Record> waiting_;
 
@@ -185,7 +184,7 @@ class CoreMember final : public Raft {
   std::vector<char> gathered_;
   std::size_t gathered_bytes_ = 0;
   std::size_t gathered_count_ = 0;
-  // The batches of proposals that the core has not answered: the first request of each, and its number of requests.
+  // The batches of proposals that the core has not answered. Maps a batch's first request to its number of requests.
   std::map<Request, std::size_t> proposed_;
   std::map<Request, raft::Term> transfers_;
   std::map<raft::NodeId, Sender> senders_;
@@ -238,8 +237,8 @@ Result<Envelope> CoreMember::admit(std::string_view bytes) const {
 Error CoreMember::receive(std::string_view bytes, Time now) {
   Result<Envelope> envelope = admit(bytes);
   if (!envelope) return public_error(envelope.error());
-  // A removed member ignores messages. If it was removed because the entry that added it was rolled back, its id may be
-  // added again. This object must not act as that new member.
+  // A removed member ignores messages, because its id may now belong to a new member. An id can be added again if the
+  // entry that first added it was rolled back.
   if (!has_started() || core_.is_removed()) return {};
   advance(now);
   const raft::NodeId from = envelope->message.from;
@@ -394,8 +393,8 @@ Output CoreMember::take(Time now) {
   return output;
 }
 
-// Merges the core's pending writes, and adds one write to `output` if possible. The core truncates its log only to
-// append, or for a snapshot, so concatenating the entries is enough to merge writes.
+// Merges `wanted` into the pending write, and moves that write to `output` unless writes are held back. Concatenating
+// the entries is enough for the merge, because the core truncates its log only to append or for a snapshot.
 void CoreMember::give_write(std::optional<raft::Write> wanted, Output& output) {
   if (wanted && due_) {
     due_->id = wanted->id;
@@ -449,9 +448,9 @@ static std::vector<raft::Append> in_single_entries(const raft::Append& append, s
   return parts;
 }
 
-// An OfferSnapshot always describes the newest snapshot, because the user may have deleted the others. If the receiver
-// has recently sent from an address that differs from its address in the membership, either address may be outdated, so
-// the message goes to both.
+// Adds the message to `output`. An OfferSnapshot always describes the newest snapshot, because the user may have
+// deleted the others. The receiver may have two addresses: one in the membership, and one from a recent message of its
+// own. Either may be outdated, so the message goes to both.
 void CoreMember::send(raft::Message message, Output& output) const {
   const raft::NodeId to = message.to;
   Envelope envelope{repeated_.group, repeated_.origin, address_, std::move(message)};

@@ -69,8 +69,8 @@ struct Options {
   // again.
   std::uint64_t group = 0;
   MemberId self = 0;  // this member
-  // This member's address, as in the member list. Members with an outdated list also send their answers to this
-  // address.
+  // This member's address, as in the member list. It travels with each message, so that members with an outdated list
+  // can still answer.
   std::string address = {};
   // A follower starts an election if it hears from no leader for a random time of one to two election timeouts.
   std::chrono::milliseconds election_timeout{1000};
@@ -83,7 +83,7 @@ struct Options {
   std::size_t message_bytes = std::size_t{512} << 10;
   // Limit for the log, which is in memory. A full log needs a snapshot.
   std::size_t log_bytes_max = std::size_t{1} << 30;
-  // Size of the log that is kept before a snapshot, for members that lag a little.
+  // How much of the log stays in memory although a snapshot covers it, for members that lag a little.
   std::size_t log_bytes_retained = std::size_t{8} << 20;
   // Set a random seed if your clock restarts with each start of the program.
   std::uint64_t seed = 0;
@@ -106,8 +106,8 @@ struct Write {
   // it. Delete all earlier writes once this write is durable, and not before. Such a write comes at each start and
   // after each snapshot. No further write comes until you call stored() for this one.
   bool begins_anew = false;
-  // If begins_anew is set, you may also delete the snapshots before this index, once no task that you have taken needs
-  // them.
+  // If begins_anew is set, you may also delete the snapshots before this index. Keep a snapshot while an unfinished
+  // Task still needs it.
   Index snapshot = 0;
 };
 
@@ -148,7 +148,7 @@ struct Output {
   std::vector<Message> messages;  // to send
   std::vector<Write> writes;      // to store
   std::vector<Task> tasks;        // to perform in this order, after those of earlier outputs
-  std::optional<Offer> offer;     // to fetch
+  std::optional<Offer> offer;     // a snapshot to fetch and install
   // Lines for your program's log: elections, changes, and duties that your program has missed.
   std::vector<std::string> lines;
   Time deadline;                       // when to call take() again; may be now
@@ -162,9 +162,9 @@ struct Status {
     MemberId id = 0;  // the follower's Member::id
     // The follower has durably stored the leader's log up to this index. 0: it has not reported to this leader.
     Index stored = 0;
-    Index applied = 0;            // its Status::applied, as last reported
-    bool votes = false;           // its Status::votes, as far as the leader knows
-    bool needs_snapshot = false;  // it was offered a snapshot, and has not installed it yet
+    Index applied = 0;            // the follower's Status::applied, as last reported
+    bool votes = false;           // the follower's Status::votes, as far as the leader knows
+    bool needs_snapshot = false;  // the follower has not yet installed an offered snapshot
     // Time since the follower's last answer. Empty if it has not answered this leader.
     std::optional<std::chrono::milliseconds> silence = {};
   };
@@ -219,8 +219,8 @@ class Raft {
 
   // --- requests: each ends with exactly one Task. A request has no timeout, and may wait for the next leader ---
 
-  // Appends a command to the log if this member is the leader. The command is applied with the current term and in the
-  // order of the calls, or never.
+  // Appends a command to the log if this member is the leader. The command can still be lost. If it is applied, it has
+  // the current term. Commands are applied in the order of the propose() calls.
   virtual Request propose(std::string_view command) = 0;
   // Asks for a linearizable read, at any member. Read the clock after the client's request has arrived.
   virtual Request read(Time now) = 0;
@@ -252,9 +252,9 @@ class Raft {
 
   // --- hints: they make elections faster. A wrong one does no harm to the data ---
 
-  // Reports that the process of this member seems to have ended, for example because its connections were closed and a
-  // new one is refused. If it is the leader, and a majority gets this hint, they elect another one at once. A member
-  // with Options::lease_reads waits for its election timeout all the same.
+  // Reports that the process of `member` seems to have ended, for example because its connections were closed and it
+  // refuses new ones. If `member` is the leader and a majority gets this hint, a new leader is elected at once. A
+  // member with Options::lease_reads still waits for its election timeout.
   virtual void member_is_gone(MemberId member, Time now) { (void)member, (void)now; }
   // Call after a start, and whenever a connection to another member has opened. If all voters have just started, they
   // elect a leader at once. Does nothing once this member has had a leader.

@@ -10,8 +10,8 @@
 
 namespace zraft::directories {
 
-// Returns the longest time for which a member may have promised, before the restart, to elect no other leader. Returns
-// 0 if there is no file. Blocking. Errors: corrupt, io.
+// Returns the longest lease that a member may have granted to a leader before the restart. During such a lease, the
+// member must elect no other leader. Returns 0 if there is no file. Blocking. Errors: corrupt, io.
 [[nodiscard]] Result<Duration> read_lease_file(storage::Files& files);
 // Blocking. Errors: io, no_space.
 [[nodiscard]] Result<> write_lease_file(storage::Files& files, Duration promise);

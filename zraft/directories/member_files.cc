@@ -31,7 +31,7 @@ bool is_beside_snapshots(const std::string& name) {
   return storage::is_name_of_snapshots(name) || snapshots::is_name_of_mark(name);
 }
 
-// One of the three folders for snapshots, state machines and sessions. Each has a subfolder for each member.
+// A top-level folder with one subfolder per member. There are three: for snapshots, state machines and sessions.
 struct MemberFolders {
   storage::Files& files;
   const char* path;

@@ -28,20 +28,20 @@ namespace zraft::directories {
 // Parses a folder name as a log id. Returns nullopt unless the name is exactly 16 lower-case hex digits.
 [[nodiscard]] std::optional<raft::GroupId> log_named(const std::string& folder);
 
-// Removes the state machine's folder with all its content, and zraft's files in the member's snapshot and session
-// folders. Each of these two folders stays if it contains any other file. Errors: io, busy.
+// Removes a member's files. The state machine's folder is removed with all its content. The snapshot folder and the
+// session folder lose only zraft's files, and stay if they contain other files. Errors: io, busy.
 [[nodiscard]] Result<> remove_member_files(storage::Files& data, storage::Files& snapshot_files, raft::GroupId log);
 
 struct KnownLogs {
   std::uint64_t directory_id = 0;
   Catalogue listed;
-  // The ids of logs that have records in the write-ahead log, but that the list of members, `listed`, does not name.
+  // The ids of logs that still have records in the write-ahead log, but are missing from `listed`.
   std::vector<raft::GroupId> ended;
 };
 
-// Removes the files of members that were destroyed or never completed, staged snapshots, and the unfinished snapshots
-// of removed members. Returns log lines about files that it could not remove, or has kept because their owner is
-// unknown.
+// Removes staged snapshots, the unfinished snapshots of removed members, and all files of members that were destroyed
+// or never fully created. Returns log lines about files that it could not remove, and about files of unknown owners,
+// which it keeps.
 // Requires: no member is being created.
 [[nodiscard]] std::vector<std::string> remove_left_over(storage::Files& data, storage::Files& snapshot_files,
                                                         const KnownLogs& known);

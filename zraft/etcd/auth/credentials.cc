@@ -129,9 +129,8 @@ Duration Credentials::renewal_interval() const {
   return Duration::seconds(static_cast<std::int64_t>(settings_.token_seconds)) / renewals_in_lifetime;
 }
 
-// Returns the lifetime of a simple token: the configured time plus two renewal intervals. A node reports the use of a
-// token only once per interval. The extra time keeps a token that was used just before its expiry valid until that
-// report.
+// Returns the lifetime of a simple token: the configured time plus two renewal intervals. A node renews used tokens
+// only once per interval. Without the extra time, a token could expire between its use and its renewal.
 Duration Credentials::lifetime() const { return renewal_interval() * (renewals_in_lifetime + 2); }
 
 std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {
@@ -143,7 +142,8 @@ std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {
   return token;
 }
 
-// Queues the token for the next renewal. If the renewal fails or the queue is full, the client must log in again.
+// Queues the token for the next renewal. If the renewal fails or the queue is full, the token may expire while in use,
+// and the client must then log in again.
 void Credentials::note_use(const Bytes& digest) {
   if (used_.empty()) {
     group_.loop().wake_at(group_.loop().now() + renewal_interval(), [this, life = lifetime_.watch()] {

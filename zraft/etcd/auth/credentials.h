@@ -42,7 +42,7 @@ class Credentials {
   // answers soon.
   enum class Judge : std::uint8_t { leader, leader_if_any, own_member };
   // Refuses the call's JWT if the user's password has changed since the JWT was issued. The store's own check is not
-  // enough: for requests that touch no key, it accepts an outdated JWT. etcd does the same, so that one login can make
+  // enough. Like etcd, the store accepts an outdated JWT for requests that touch no key, so that one login can make
   // several changes to users.
   void check_password_of_jwt(const Answers& call, Judge who, Then<void> then);
 

@@ -24,8 +24,8 @@ class HashQueue {
   // The worker must outlive this object.
   HashQueue(node::Worker& worker, std::size_t threads) : worker_(worker), idle_threads_(threads) {}
 
-  // Runs `work` on the worker, and then `then` on the loop. Neither runs if the call has already ended. If the queue is
-  // full, the newest call of the sender with the most jobs fails. A sender is the pair of client host and user name.
+  // Runs `work` on the worker, and afterwards `then` on the loop. Neither runs if the call has already ended. Jobs are
+  // queued by sender, which is the client's host and `user`. On overflow, the longest queue's newest call fails.
   void run(std::shared_ptr<Answers> call, const std::string& user, node::Task work, node::Task then);
 
  private:

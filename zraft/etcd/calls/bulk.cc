@@ -20,13 +20,13 @@ namespace {
 
 constexpr std::int64_t few_keys = 4;
 
-// The revision at which an operation's bulk (the key-value pairs that it returns) is read: the revision that its range
-// names, the one before the transaction, or the one after the transaction.
+// The revision at which the key-value pairs that an operation returns can be read later. `own_revision` is the revision
+// that a range operation names. `before` and `after` are the revisions just before and after the transaction.
 enum class Source : std::uint8_t { own_revision, before, after };
 using Sources = std::map<const kv::Operation*, Source>;
 
-// Returns a range that reads the key-value pairs which the operation returns, or nullopt if it returns none. Requires:
-// the operation is not a nested transaction.
+// Returns a range operation that reads the same key-value pairs as `operation` returns; nullopt if it returns no pairs.
+// Requires: `operation` is not a nested transaction.
 std::optional<kv::RangeOperation> bulk_of(const kv::Operation& operation) {
   if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) {
     if (put->wants_previous) return kv::RangeOperation{.keys = {.key = put->key}};
@@ -54,9 +54,9 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
   }
 }
 
-// Finds, for each operation, the revision at which the key-value pairs that it returns can be read later. Prefers the
-// Sources in the order of the enum. Omits an operation if it returns no pairs, or pairs from a state in the middle of
-// the transaction.
+// Finds, for each operation, a revision at which its key-value pairs can be read later. If several Sources fit, takes
+// the first in the enum. Omits operations that return no pairs, and those whose pairs exist only in the middle of the
+// transaction.
 Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {
@@ -99,7 +99,7 @@ struct Step {
   kv::OperationResult* result = nullptr;
 };
 
-// Lists the operations that have run.
+// Appends to `steps` each operation of `request` that has run, with its result.
 void list_steps(const kv::Txn& request, kv::TxnResult& result, std::vector<Step>& steps) {
   const std::vector<kv::Operation>& branch = result.has_held ? request.then : request.otherwise;
   for (std::size_t at = 0; at < branch.size(); ++at) {
@@ -142,8 +142,8 @@ bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys) {
   });
 }
 
-// Puts a range for each previous key into the `otherwise` branch of a transaction without conditions. That branch never
-// runs, but the store checks the rights for both branches.
+// Builds a transaction without conditions. Its `otherwise` branch reads the keys whose previous values `request` asks
+// for. That branch never runs, but the store checks the rights for both branches.
 kv::Txn rights_for_previous(const kv::Txn& request) {
   std::vector<const kv::Operation*> all;
   flatten(request.then, all);

@@ -16,15 +16,15 @@
 namespace zraft::etcd {
 
 // Returns a transaction that changes the store exactly as `request` does, but leaves out the bulk: the key-value pairs
-// that its operations return.
+// that its operations return. Pairs that cannot be read from the history later stay in the result.
 [[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
 
 // True if either branch may return more than a few key-value pairs. Operations on a single key count only if
 // `counts_single_keys` is true.
 [[nodiscard]] bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys = true);
 
-// Returns a transaction that only checks rights: it reads nothing, but needs the right to read the previous keys that
-// `request` asks for. The transaction is empty if `request` asks for no previous keys.
+// Returns a transaction that reads nothing, and only makes the store check a right: the right to read the previous
+// values (`prev_kv`) that `request` asks for. The transaction is empty if `request` asks for no previous values.
 [[nodiscard]] kv::Txn rights_for_previous(const kv::Txn& request);
 
 // Returns the memory of all key-value pairs in a result.

@@ -16,8 +16,8 @@
 namespace zraft::etcd {
 namespace {
 
-// The first pause before the members are asked for their client addresses again. It is short, because a new member that
-// fails before it has answered stays without an address.
+// The first pause before the members are asked for their client addresses again. The pause is short so that a new
+// member's address is learned early: if the member goes down before it has answered, its address stays unknown.
 constexpr Duration address_pause_min = Duration::milliseconds(100);
 constexpr Duration address_pause_max = Duration::seconds(5);
 
@@ -93,8 +93,8 @@ void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
   addresses_[id] = found->etcd_address;
 }
 
-// Saves the addresses. Forgets those of former members only while this node is healthy, because a member that has just
-// started may have an old membership.
+// Saves the addresses. Drops the addresses of former members, but only while this node is healthy: right after a start,
+// this node's membership may be outdated.
 void ClientUrls::save() {
   if (group_.status().problem().empty()) {
     std::erase_if(addresses_,

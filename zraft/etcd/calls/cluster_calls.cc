@@ -37,8 +37,8 @@ const Status no_target_version{Status::Code::invalid_argument, "etcdserver: inva
 constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
-// Returns the store's replicated alarms, and the local alarm of this node's member. Only this node lists the local
-// alarm; it does not affect the other members.
+// Returns the store's replicated alarms, plus any local alarm of this node's member. A local alarm is not replicated:
+// the other members neither list it nor are affected by it.
 std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
   std::vector<pb::AlarmMember> alarms;
   const auto add_alarm = [&alarms](std::uint64_t member, pb::AlarmType type) {
@@ -81,7 +81,8 @@ void send_status(const GroupClient& group, kv::Revision revision, const Reply<pb
   reply(answer);
 }
 
-// Reads the revision before the status, because that read waits until a member that has just started is ready.
+// Serves the method Status. Reads the store's revision first, because that read waits until a newly started member is
+// ready. Only then fetches the member's status.
 void status(GroupClient& group, const pb::StatusRequest& /*request*/, const Reply<pb::StatusResponse>& reply) {
   group.read_here(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
     if (!read) return reply.refuse(read.error());
@@ -104,7 +105,7 @@ void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmRe
     }
     reply(answer);
   };
-  // If only this member has an alarm, read its local state. With a full disk, it may be unable to serve a read through
+  // If only this member has an alarm, reads locally. A member with a full disk may be unable to serve a read through
   // the leader.
   const bool has_own = alarm_of(group) != Health::Alarm::none && group.reads().alarms().empty();
   const kv::RevisionQuery query = group.query_of_alarms();
@@ -135,8 +136,8 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
   });
 }
 
-// A member's local alarm clears itself when its cause is gone, so clients can raise and disarm only the store's
-// NOSPACE.
+// Serves the method Alarm. Clients can raise and disarm only the store's alarm NOSPACE. A member's local alarm clears
+// itself when its cause is gone.
 void alarms(GroupClient& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
   if (request.action() == pb::AlarmRequest::GET) return list_alarms(group, request.alarm(), reply);
   const bool is_raised = request.action() == pb::AlarmRequest::ACTIVATE;
@@ -169,9 +170,9 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
  public:
   Defragmentation(GroupClient& group, Reply<pb::DefragmentResponse> reply) : group_(group), reply_(std::move(reply)) {}
 
-  // Starts one round. A new snapshot needs a log entry after the previous snapshot, so this first writes an entry, and
-  // waits with a read until it is applied. Without a leader, it skips the write and the read, and still tries the
-  // snapshot, because etcd defragments without a leader too.
+  // Starts one round. First writes a log entry and waits until it is applied, because a new snapshot needs an entry
+  // after the previous snapshot. Without a leader, goes straight to the snapshot, because etcd also defragments without
+  // a leader.
   void go_on() {
     if (member().leader.empty()) return save(false);
     group_.write(nullptr, kv::KeepHistory{}, [self = shared_from_this()](auto&& written) {

@@ -36,9 +36,9 @@ class EventOrder {
   [[nodiscard]] std::vector<Events> take();
   [[nodiscard]] bool is_empty() const { return waiting_.empty(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  // Returns true while the caller may add the changes of a watch as separate Events for each revision. Once too many
-  // Events are queued, the caller should add larger ones. The events of different watches are then no longer in
-  // revision order, as in etcd when a stream is overloaded.
+  // True while the queue has room for a separate Events object per watch and revision. If false, the caller should put
+  // several revisions into each object. The events of different watches are then no longer in revision order, as in
+  // etcd when a stream is overloaded.
   [[nodiscard]] bool can_split() const { return waiting_.size() < parts_max; }
 
  private:

@@ -16,16 +16,16 @@ namespace {
 // A client retries a stream that ends with this code, and is then checked anew.
 const Status roles_changed{Status::Code::unavailable, "etcdserver: permission denied: the client's roles have changed"};
 
-// True if the store must check the user in a separate step, before the call begins. All other methods send their
-// request to the store before they do any work, and are checked then. AuthDisable needs the separate step because
-// host/store/store_users.cc assumes that a token in that request is known to be root's.
+// True if the store must check the user in a separate step, before the call begins. Other methods need no such step,
+// because they begin by sending their request to the store, which checks the user. AuthDisable is included because
+// host/store/store_users.cc assumes that its token was already verified as root's.
 bool needs_store_first(const roles::Right& right) {
   return right.name.starts_with("Cluster/") || right.name.starts_with("Maintenance/") || right.name == "Auth/UserAdd" ||
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// True for the calls that name an existing lease. For them, this node must check that the user's password has not
-// changed since the JWT was issued. The store refuses such a JWT for keys, but lets root use any lease.
+// True for the calls that name an existing lease. These calls need a gate that refuses a JWT from before a password
+// change. The store refuses such a JWT when it checks keys, but it lets root use any lease without that check.
 bool names_lease(const roles::Right& right) {
   return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
 }
@@ -62,8 +62,8 @@ class GatedCall final : public Call {
     };
   }
   // Checks that the user's password has not changed since the JWT was issued. Asks the leader, because this node's
-  // member may lag. A read asks this node's member if there is no leader, so that an operator can still take a
-  // snapshot.
+  // member may lag. For read-only calls, falls back to this node's member if no leader answers, so that an operator can
+  // still take a snapshot.
   void check_token() {
     if (right_.user == roles::User::any) return ask_store();
     using enum Credentials::Judge;

@@ -27,7 +27,7 @@ namespace {
 using Shape = LargeAnswers::Shape;
 
 constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
-// A transaction with up to this many operations needs no more memory than every call reserves.
+// A transaction with up to this many operations fits into the memory that each call reserves anyway.
 constexpr std::size_t few_operations = 8;
 
 // How a request reaches the store.
@@ -54,8 +54,9 @@ void freeze_and_send(const LargeAnswers& large, const std::shared_ptr<Answers>& 
   });
 }
 
-// Runs a request without its bulk, which is the key-value pairs that it returns (bulk.h). Then reads the bulk from the
-// history and sends it. One use is to retry a request that the store did not apply because its result was too large.
+// Runs a request so that the store leaves the key-value pairs out of the result (bulk.h). Then reads those pairs from
+// the history and sends them. One use is to retry a request that the store has refused because its result was too
+// large.
 // Requires: the client's roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
@@ -70,9 +71,9 @@ void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<
   });
 }
 
-// Like run_without_bulk(), for a request that the store has not seen yet. First checks the client's right to read the
-// previous keys that the request asks for. The store would not check it, because run_without_bulk() does not ask for
-// them.
+// Like run_without_bulk(), but first checks that the client may read the previous values (`prev_kv`) that it asks for.
+// run_without_bulk() strips `prev_kv` from the request, so the store would skip that check. Use this function for a
+// request that the store has not checked yet.
 void run_sparingly(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                    Shape shape) {
   kv::Txn rights = rights_for_previous(request);
@@ -98,9 +99,9 @@ void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answ
   freeze_and_send(large, answers, held, std::move(request), std::move(result), shape);
 }
 
-// Sends a range that needs more than one page, or whose first page must wait for the client. Most ranges fit into one
-// page, so `first` was read without protecting its revision from compaction. This adds the protection (HeldState), and
-// runs the range again if a compaction has already freed the revision.
+// Finishes a range request that needs more pages than `first`, or whose client is under backpressure. `first` was read
+// without protecting its revision from compaction, because most ranges fit into one page. This function adds the
+// protection (HeldState). If the revision was compacted meanwhile, it runs the request again.
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
   auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
@@ -194,9 +195,9 @@ void delete_range(const LargeAnswers& large, const pb::DeleteRangeRequest& reque
   write_one<kv::DeleteResult>(large, operation_of(request), reply);
 }
 
-// As in etcd, a transaction is serializable if both branches have only serializable ranges. By that rule, a transaction
-// that only compares is serializable too. But its client has not requested a stale read, so here it is serializable
-// only while there is no leader.
+// True if the transaction may read stale data. As in etcd, that is so if both branches have only serializable ranges.
+// Unlike in etcd, a transaction that only compares is serializable only while there is no leader, because its client
+// has not asked for a stale read.
 bool is_serializable(const pb::TxnRequest& request, bool has_leader) {
   if (request.success().empty() && request.failure().empty()) return !has_leader;
   const auto is_one = [](const pb::RequestOp& one) { return one.request_range().serializable(); };
@@ -208,9 +209,9 @@ bool is_serializable(const pb::TxnRequest& request, bool has_leader) {
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
-  // On a node with little memory, a large result is read from the history afterwards. From group version 12 on,
-  // operations on single keys do not count as large: the store itself limits a result to what fits into memory, most
-  // keys are small, and reading them one by one is slow.
+  // A node with little memory leaves a large result out, and reads it from the history afterwards. From group version
+  // 12 on, the store itself limits a result to what fits into memory. Operations on single keys then do not count as
+  // large, because most keys are small and reading them one by one is slow.
   if (!large.has_room_for_bulk && may_have_much_bulk(operations, !large.group.status().store_has(versions::v12))) {
     return run_sparingly(large, way, reply.answers(), std::move(operations), Shape::transaction);
   }

@@ -164,10 +164,10 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
   const LargeAnswers::Shape shape_;
   const bool has_written_;
   std::vector<List> lists_;
-  std::size_t at_ = 0;        // index of the current list in this pass
+  std::size_t at_ = 0;        // index of the list that is being measured or sent
   std::size_t measured_ = 0;  // total size of the lists before `at_`
   Bytes rest_;                // the bytes of the answer after the last list
-  // Reserves memory for the key-value pairs that a write has returned itself, because they are not in the history.
+  // The memory reserved for key-value pairs that stay in a write's result because the history cannot supply them.
   node::Allowance::Share own_bulk_;
   bool has_failed_ = false;
 };
@@ -380,8 +380,8 @@ void LargeAnswer::send_sorted() {
   });
 }
 
-// Sends one page of the current list, whose total size was measured earlier. The pages can exceed that size only if the
-// group was replaced meanwhile by another with the same name.
+// Sends one page of the current list. Fails if the pages exceed the size that was measured for the list. That happens
+// only if the group was replaced meanwhile by another group with the same name.
 void LargeAnswer::send_page(BytesView encoded) {
   std::size_t& left = lists_[at_].size;
   if (encoded.size() > left) return fail({.code = Status::Code::aborted, .text = "the group was replaced"});
@@ -397,7 +397,8 @@ void LargeAnswer::end_list() {
   send_next();
 }
 
-// After a write, the status becomes `internal`, because `unavailable` would invite the client to retry the write.
+// Ends the call with an error. If the request has already written, any code but `resource_exhausted` becomes
+// `internal`, so that the client does not retry the write.
 void LargeAnswer::fail(Status why) {
   if (std::exchange(has_failed_, true)) return;
   if (has_written_ && why.code != Status::Code::resource_exhausted) {

@@ -17,13 +17,13 @@
 
 namespace zraft::etcd {
 
-// What the large answers of a node share. The group and `reads` must outlive the calls.
+// The state that all large answers of a node share. `group` and `reads` must outlive the client calls.
 struct LargeAnswers {
   enum class Shape : std::uint8_t { transaction, only_operation };  // the response type that the client gets
 
-  // Sends the answer and ends the call. `result` lacks its key-value pairs (see without_bulk()), which this reads from
-  // `held`. Only a range result may already hold its first page. Requires: HeldState::freeze() was called on `held`
-  // after the request had run.
+  // Sends `result` as the answer, and ends the call. The key-value pairs that are missing from `result` (see
+  // without_bulk()) are read from `held`. The result of a range may already contain its first page.
+  // Requires: HeldState::freeze() was called on `held` after the request had run.
   void send(std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held, const kv::Txn& request,
             kv::TxnResult result, Shape shape) const;
 
@@ -32,8 +32,8 @@ struct LargeAnswers {
   node::Allowance kept_bytes;  // memory for cached pages; beyond this limit, pages are read again
   // Memory for data that cannot be paged, such as keys to sort; when it runs out, the call fails.
   node::Allowance sorted_bytes;
-  // False if the node has too little memory for the largest result that the store can return. Requests that may return
-  // many keys then run without returning them, and the keys are read from the history afterwards (bulk.h).
+  // False if the node has too little memory for the largest result that the store can return. The store then leaves the
+  // key-value pairs out of results that may be large, and the pairs are read from the history afterwards (bulk.h).
   bool has_room_for_bulk = true;
 };
 

@@ -65,8 +65,8 @@ void send_time_to_live(pb::LeaseTimeToLiveResponse answer, std::vector<Bytes>& k
   reply(answer);
 }
 
-// Reads the lease and the time since its last renewal concurrently. If the lease is found but its time is not, the
-// lease began or ended between the two reads, so the time is requested again.
+// Serves LeaseTimeToLive with two concurrent reads: the lease itself, and the time since its last renewal. If only the
+// first read finds the lease, the lease began or ended between the reads, and the second read is repeated.
 void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   using Passed = std::expected<LeaseRenewals::Passed, Status>;
@@ -125,9 +125,9 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
   });
 }
 
-// The call LeaseKeepAlive. While etcd's authentication is off, it batches its renewals with those of other clients, if
-// its client may write all keys. A batch may be denied because of another client. So after a denial, this call sends
-// its renewals in requests of its own.
+// The call LeaseKeepAlive. Its renewals are batched with those of other clients if etcd's authentication is off and
+// this client may write all keys. A batch may be denied because of another client, so after a denial this call stops
+// sharing batches.
 class KeepAliveCall final : public Call {
  public:
   KeepAliveCall(ServedGroup& group, node::Allowance renewals, std::shared_ptr<Answers> answers)

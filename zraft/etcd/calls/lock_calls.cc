@@ -41,8 +41,8 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   leader.set_lease(place.lease);
 }
 
-// Looks up the user of the call's token now, and stores the name in the call. The user's right to the lock must hold
-// for the whole wait, and the token may expire meanwhile.
+// Resolves the call's token to a user name, and stores the name in the call. Later permission checks use that name,
+// because the token may expire while the client waits for the lock.
 void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
                 node::Task then) {
   if (answers->token().empty()) return then();
@@ -55,8 +55,8 @@ void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, con
                         });
 }
 
-// A Lock or Campaign call. It is answered when the client holds the lock or wins the election. A client that gives up
-// earlier leaves the queue.
+// A Lock or Campaign call. It is answered when the client holds the lock or wins the election. If the client cancels
+// the call before then, it is removed from the queue of waiting clients.
 template <class Request, class Answer>
 class QueueCall final : public Call {
  public:

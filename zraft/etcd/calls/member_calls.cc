@@ -85,8 +85,8 @@ void edit_members(Roster roster, const Change& change, Audited audited, const An
                             return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
                           },
                       .requesters = group.callers().identify(reply.caller()).requesters};
-  // Checks the user again, at the leader. The gate (gates.h) has checked only at this node's member, which may lag, and
-  // the store cannot check a membership change because it never sees one.
+  // Checks the user again, at the leader, because the gate (gates.h) has asked only this node's member, which may lag.
+  // No later check follows, because membership changes bypass the store.
   edit.admit = [&group, reply](auto then) {
     group.callers().admit(
         *reply.caller(), {.rank = kv::Needs::Rank::root},

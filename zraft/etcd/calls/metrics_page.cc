@@ -116,7 +116,7 @@ bool is_for_waiting(std::string_view method) {
   return std::ranges::any_of(names, [method](std::string_view name) { return method.ends_with(name); });
 }
 
-// Writes the counters that are still 0 too, so that Prometheus sees the first failure as an increase.
+// Adds the metrics of the calls. Includes counters that are 0, so that Prometheus sees a first failure as an increase.
 void add_call_metrics(Metrics& metrics, const std::vector<CountedMethod>& methods) {
   std::uint64_t received = 0;
   std::uint64_t sent = 0;

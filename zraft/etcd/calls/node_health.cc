@@ -25,16 +25,16 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 
 }  // namespace
 
-// A damaged log raises no alarm. An alarm would make a liveness probe stop the node, and the node could not start again
-// with that log.
+// Returns no alarm for a damaged log, on purpose. An alarm would make a liveness probe stop the node, and the node
+// could not restart with the damaged log.
 Health::Alarm alarm_of(const GroupClient& group) {
   if (!group.status().has_member()) return Health::Alarm::none;
   const net::PeerStatus& member = group.status().member();
   if (member.has_different_data) return Health::Alarm::corrupt;
   const node::Obstacle obstacle = member.condition.obstacle;
   if (node::is_of_full_log(obstacle)) return Health::Alarm::no_space;
-  // The status shows an alarm of the store as Obstacle::alarm. Use reads().alarms() instead, because writes through
-  // this node's etcd port update that list sooner than the status.
+  // Ignores Obstacle::alarm, by which the status shows an alarm of the store. reads().alarms() has the same alarm, and
+  // is updated sooner after a write through this node's etcd port.
   const bool lacks_space =
       !member.condition.can_write && node::is_lack_of_space(obstacle) && obstacle != node::Obstacle::alarm;
   return lacks_space || !group.reads().alarms().empty() ? Health::Alarm::no_space : Health::Alarm::none;
@@ -79,8 +79,8 @@ Health NodeHealth::now() {
   return health;
 }
 
-// Sends the query directly to this node's member. GroupClient::read() would make the store start to keep a history, and
-// would hide a failure of this member by asking the leader.
+// Sends the query directly to this node's member, and not through GroupClient::read(). That function would hide a
+// failure of this member by asking the leader. It would also turn on the store's revision history.
 void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
   if (const Health health = now(); !health.problem().empty()) return then(health);
   net::Query read{.group = group_.options().name,
@@ -99,10 +99,9 @@ void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
                       });
 }
 
-// Waits until the member has applied its log up to `last`, and reports a problem if it stalls. A successful read does
-// not show that writes work, because a read needs neither the disk nor bandwidth. The first call passes 0 for `last`,
-// which stands for the current end of the log. If a new leader truncates the log below `last`, waits only for the new
-// end.
+// Waits until the member has applied its log up to `last`, and reports a problem if the member stalls. This tests
+// writes, which a read cannot do because it needs neither the disk nor bandwidth. A `last` of 0 means the current end
+// of the log. If a new leader truncates the log below `last`, the wait ends at the log's new end.
 void NodeHealth::await_writes(raft::Index last, MoveOnlyFunction<void(const Health&)> then) {
   group_.status().learn([this, life = lifetime_.watch(), last, then = std::move(then)]() mutable {
     if (life.is_over()) return;

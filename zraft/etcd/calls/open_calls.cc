@@ -25,8 +25,8 @@ bool stays_closed(const google::protobuf::Message& request) {
 }
 
 // Wraps a call of a method that the operator has opened to everybody. The call runs as root if stays_closed() is false
-// for its first request. Later requests cannot make it run as root. Otherwise a client could send a request that needs
-// rights, and gain root for it by sending a harmless request right after it.
+// for its first request. Only the first request decides. Otherwise a client could send a privileged request, and then
+// make it run as root by following it with a harmless request.
 class OpenCall final : public Call {
  public:
   OpenCall(std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)

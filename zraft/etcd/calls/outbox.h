@@ -25,8 +25,8 @@ class Outbox {
   // Answers reach the client in the order of these calls.
   void send(Pieces answer);
   void send(const google::protobuf::Message& answer);
-  // Encodes `head` as the first piece of an answer. `pieces` is the number of pieces that will follow. As long as the
-  // result exists, its size and the overhead of all the pieces count against the memory limit of the WatchHub.
+  // Encodes `head` as the first piece of an answer. `pieces` is the number of pieces that will follow. While the
+  // returned Piece exists, the WatchHub's memory limit is charged for its size, plus an overhead per piece.
   [[nodiscard]] Piece head_of(const google::protobuf::Message& head, std::size_t pieces) const;
   // Passes waiting answers to the transport. Call pass_on() when the client has read data.
   void pass_on();
@@ -43,8 +43,8 @@ class Outbox {
   const WatchHub& hub_;
   std::list<Pieces> waiting_;  // a list, because even an empty deque allocates
   std::size_t waiting_bytes_ = 0;
-  // True if the transport may still hold pieces that it got without a copy. Copied parts must wait meanwhile, because
-  // they would overtake those pieces.
+  // True if the transport may still hold an answer that was passed by reference. Answers that are passed by copy must
+  // wait meanwhile, or they would overtake that answer.
   bool has_shared_ = false;
   // True if pass_part() has begun to copy `waiting_.front()` to the transport, and has not finished.
   bool is_in_parts_ = false;

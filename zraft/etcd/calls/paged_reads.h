@@ -38,8 +38,8 @@ class PagedReads {
   // Requires: the caller's rights were checked, and `range` names its revision.
   void read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::RangeOperation range,
                  Take take, Then<kv::Revision> then, Pace pace = Pace::of_store);
-  // Queues the read of one page at this node. If the store refuses the read, `then` gets an error Status. The page
-  // comes from `held`, a fixed state of the store. Only if `held` is null does the read check the caller's rights.
+  // Queues the read of one page from `held`, a fixed state of the store, without checking the caller's rights. If
+  // `held` is null, reads this node's store and checks the rights. If the store refuses, `then` gets an error Status.
   void read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page, Pace pace,
                  Then<kv::TxnResult> then);
   // Calls `then` in a new task when the client can take another page. Drops `then` if the call ends first.

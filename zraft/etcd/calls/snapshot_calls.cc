@@ -106,8 +106,8 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
   });
 }
 
-// With the leader's revision, the snapshot has every acknowledged write. If the leader does not answer, this member's
-// revision is used, because a snapshot is needed most when the majority is lost.
+// Asks the leader for its revision, so that the snapshot has every acknowledged write. If the leader does not answer,
+// uses this member's revision, because a snapshot is needed most when the majority is lost.
 void SnapshotCall::ask_leader() {
   waits_for_leader_ = true;
   group_.loop().wake_at(group_.loop().now() + group_.options().step_timeout() * 2, [this, life = lifetime_.watch()] {

@@ -63,9 +63,9 @@ kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
 // stream again, and resumes its watches.
 const Status needs_user{Status::Code::unavailable, "authentication was turned on; log in, and watch again"};
 
-// The status that ends the whole stream when the user loses the right to one watch. Cancelling only that watch would go
-// unnoticed, because Go's client closes its channel without an error. Instead, the client opens the stream again and
-// resumes its watches. The forbidden watch is then refused, and that refusal reaches the program.
+// The status that ends the whole stream when the user loses the right to one watch. The client then reopens the stream
+// and resumes its watches, and the program sees an error for the forbidden watch. Cancelling only that watch would go
+// unnoticed, because Go's client closes the watch's channel without an error.
 const Status lost_right{Status::Code::unavailable, "etcdserver: permission denied for a watch of this stream"};
 
 // Returns the `cancel_reason` for a status. Like etcd, formats a denial as Go prints a gRPC status, because the Go
@@ -90,9 +90,8 @@ class OneWatch final : public WatchHub::Watcher {
   void send_progress(kv::Revision reached);
 
   [[nodiscard]] const kv::KeyRange& keys() const { return keys_; }
-  // True if the revision after `reached` is not before the watch's start revision. Only then may a progress
-  // notification report `reached`. A client that reconnects resumes after the last notification, so an earlier
-  // notification would give it events from before its start revision.
+  // True if a progress notification may report the revision `reached`. A client that reconnects resumes right after the
+  // last reported revision. So a revision below `first - 1` would give the client events from before the watch's start.
   [[nodiscard]] bool has_begun(kv::Revision reached) const { return first - 1 <= reached; }
 
   std::uint64_t number = 0;        // identifies the watch in the hub
@@ -117,8 +116,8 @@ class OneWatch final : public WatchHub::Watcher {
   bool without_deletions_ = false;
   bool is_fragmented_ = false;
   bool wants_previous_ = false;
-  // The encoded events that are not sent yet, one element for each response. They are held until the newest revision
-  // among them is complete. There are several responses only if the client allows fragments.
+  // The encoded events that wait to be sent, one element per response. They wait until all events of their newest
+  // revision have been added. There are several responses only if the client allows fragments.
   std::vector<Pieces> responses_;
   std::size_t bytes_ = 0;        // encoded size of `responses_.back()`
   kv::Revision first_kept_ = 0;  // revision of the first event in `responses_`
@@ -244,7 +243,7 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   // The requests that are being served. They share one read of the store's current revision.
   std::vector<QueuedRequest> batch_;
   bool was_full_ = false;  // the outbox was full, so watches may have paused
-  // The store's revision that was read for the newest progress request; nullopt if no such request awaits its answer.
+  // The store's revision at the time of the newest progress request; nullopt if no progress request is pending.
   std::optional<kv::Revision> requested_;
   node::TimerId progress_timer_;
   node::TimerId stall_timer_;
@@ -259,8 +258,8 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
 
 // --- requests ---
 
-// Starts to serve the queued requests, unless too many answers wait for the client to read them. A client that sends
-// but never reads therefore piles up requests instead of answers, and hits the memory limit for requests.
+// Starts to serve the queued requests, unless the client has too many unread answers. So a client that sends but never
+// reads cannot pile up answers. Its requests pile up instead, until they hit their memory limit.
 void WatchCall::serve_waiting() {
   batch_.clear();
   if (outbox_.waiting_bytes() >= unread_bytes_max()) return;
@@ -418,8 +417,8 @@ void WatchCall::ask_progress(kv::Revision revision) {
 // Answers a progress request, once all watches of the stream have reported every change up to `revision`.
 void WatchCall::send_progress(kv::Revision revision) {
   kv::Revision reached = INT64_MAX;
-  // A watch that has read the history may be ahead of the others. The answer must not name a lower revision than that
-  // watch has reported, or the client would move backwards.
+  // Raises `revision` to the highest revision that any watch has reported, so that the client never moves backwards. A
+  // watch that has read the history may be ahead of the others.
   for (const auto& [id, watch] : watches_) revision = std::max(revision, watch->last_reported);
   for (const auto& [id, watch] : watches_) {
     reached = std::min(reached, hub_.reached(watch->number));
@@ -458,10 +457,9 @@ void OneWatch::send_progress(kv::Revision reached) {
   call_.send(response, reached);
 }
 
-// Called when this node stops. The client will resume at another node, after the last revision that it knows. A
-// progress notification advances that revision, but may surprise a client that did not request one. So the watch sends
-// one only if compaction threatens the client's revision. That is the case if the store has been compacted, and the
-// revision is already gone or lies in the older half of the remaining history.
+// Called when this node stops. Sends a progress notification if the client risks resuming at a compacted revision on
+// another node. That risk exists if the store has been compacted, and the client's revision is already gone or lies in
+// the older half of the history. Otherwise sends nothing, because an unrequested notification may surprise a client.
 void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
   const kv::Revision next = std::max(first, last_reported + 1);
   if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) send_progress(reached);

@@ -32,9 +32,9 @@ void WatchShedder::check_later(node::Loop& loop) {
   });
 }
 
-// Watches may borrow memory that the key-value stores do not need yet. When the stores have grown, surplus() is the
-// amount to give back. This function ends the largest streams until that amount is reached. It does not call surplus()
-// again after each stream, because a stream's memory is freed only after its final status has been sent.
+// Ends the largest streams until the watches have given back surplus() bytes. Watches may borrow memory that the
+// key-value stores do not need yet, and must return it when the stores grow. surplus() is read only once, because it
+// does not fall until an ended stream has sent its final status.
 void WatchShedder::shed() {
   std::size_t surplus = watches_.surplus();
   if (surplus == 0) return;

@@ -53,9 +53,9 @@ void set_public_id(raft::Membership& membership, raft::NodeId id, std::uint64_t 
   membership.notes[id] = encode(note);
 }
 
-// If the step founds a group or replaces a member, records which member ids etcd's clients see. Each id is stored in a
-// MemberNote (group/notes.h), which can hold it only since group version 14. A founding member does not know that
-// version until it has applied its log. So the ids are written in advance, into the group's first membership.
+// If the step founds a group or replaces a member, records the member ids that etcd's clients will see. The ids go into
+// MemberNotes (group/notes.h), which needs group version 14. A new group gets the ids in its first membership, because
+// its members learn the group version only after they have applied the log.
 void keep_public_ids(Step& step) {
   if (auto* found = std::get_if<host::Found>(&step); found != nullptr && found->start.version >= versions::v14) {
     raft::Membership& first = found->start.membership;
@@ -71,10 +71,10 @@ class EtcdFormingRules final : public host::FormingRules {
  public:
   explicit EtcdFormingRules(Candidacy own) : own_(std::move(own)) {}
 
-  // True if `row`, the status of a member on some node, belongs to the group that this node should be part of. A group
-  // without a ClusterNote (group/notes.h) was made by `zraft create` or `zraft restore`. A node without etcd data
-  // accepts such a group even if the group does not list the node, as after `zraft recover`. Otherwise two empty nodes
-  // would found a second group.
+  // True if the member with the status `row` belongs to the group that this node should be part of. A node without etcd
+  // data accepts any group made by `zraft create` or `zraft restore`; such a group has no ClusterNote (group/notes.h).
+  // The group need not list the node. Otherwise two empty nodes that `zraft recover` has dropped would found a second
+  // group.
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const override {
     if (row.membership.members.empty()) return false;
     const ClusterNote note = cluster_note_of(row);
@@ -135,17 +135,16 @@ class EtcdFormingRules final : public host::FormingRules {
   }
 
  private:
-  // True if this node's etcd data was freshly restored from a snapshot, although this node's member has already run in
-  // the group that the status `row` describes. A member has run if it has published its client URLs. The data is then a
-  // second restore, not the one with which that group began.
+  // True if this node's etcd data comes from a later snapshot restore than the one that the group in `row` began with.
+  // That is so if the data is freshly restored, but this node's member has already published client URLs in the group.
   [[nodiscard]] bool is_restored_again(const net::PeerStatus& row) const {
     const raft::Member* self = own_member(row, own_.node);
     return own_.last.term == restored_term && self != nullptr && !member_of(row.membership, *self).client_urls.empty();
   }
 
-  // Returns the step with which this node takes over `member`, which etcdctl has added and which has never started.
-  // Returns nullopt if that is not possible now. `row` must be the leader's status. No data directory uses the member's
-  // id yet, so the node whose change the leader accepts can safely keep that id. This works in any group version.
+  // Returns the step with which this node takes over `member`, or nullopt if that is not possible now. `member` was
+  // added by etcdctl and has never started. `row` must be the leader's status. The node keeps the member's id, which is
+  // safe because no data directory uses that id yet. This works in any group version.
   [[nodiscard]] std::optional<host::Replace> claim_of(const net::PeerStatus& row, const raft::Member& member) const {
     if (!row.is(net::MemberRole::leader) || row.membership.is_joint()) return std::nullopt;
     if (has_started(row.membership, member) || row.membership.is_voter(member.id)) return std::nullopt;
@@ -193,9 +192,9 @@ class EtcdFormingRules final : public host::FormingRules {
   }
 
   // Rewrites the messages in `wait` in etcd's terms, for a node that already has a member. A conflict with another
-  // cluster is reported as "cluster ID mismatch". That text is left out if the other cluster has the same id and no
-  // imported data, because such a cluster began empty by accident. A start script, such as Bitnami's, may delete this
-  // node's data when it sees the text.
+  // cluster is reported as "cluster ID mismatch". Start scripts such as Bitnami's may delete this node's data when they
+  // see that text. So the text is left out if the other cluster began empty by accident, that is, if it has the same id
+  // and no imported data.
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
     if (own_.takes_commands) return wait;
     if (wait.what == For::removed) wait.advice.clear();  // the error of removal_of() has the advice

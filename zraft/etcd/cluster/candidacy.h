@@ -33,7 +33,7 @@ struct Candidacy {
 
   // True if the node has data of etcd to import. The fields below describe that data.
   bool has_data = false;
-  // --force-new-cluster: unless the group exists, the node founds it without the other `members`.
+  // True with --force-new-cluster. If the group does not exist yet, this node founds it as the only member.
   bool is_forced = false;
   std::uint64_t initial_id = 0;  // the id that the cluster would have without etcd's data
   raft::Position last = {};

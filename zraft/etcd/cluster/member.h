@@ -28,8 +28,8 @@ struct Member {
 [[nodiscard]] Result<std::string> address_of_urls(const std::vector<std::string>& urls);
 [[nodiscard]] std::string address_of(const raft::Member& member);
 
-// A member that was added as a voter is reported as a voter, although it gets its vote only when it has caught up.
-// `scheme`: "http://" or "https://", for a member whose URLs are not known.
+// Returns the member as etcd's clients see it. A member that was added as a voter appears as a voter even while it is
+// still catching up. `scheme`: "http://" or "https://", for a member whose URLs are not known.
 [[nodiscard]] Member member_of(const raft::Membership& membership, const raft::Member& member,
                                std::string_view scheme = "http://");
 [[nodiscard]] std::vector<Member> members_of(const raft::Membership& membership, std::string_view scheme = "http://");

@@ -14,12 +14,12 @@
 namespace zraft::etcd {
 namespace {
 
-// A voter counts as in contact once its connection has lasted this long. etcd requires 5 s. zraft requires one second
-// less, because its nodes may take up to a second longer to reconnect: they may try only once a second.
+// A voter counts as in contact after its connection has lasted this long. This is one second less than etcd's 5 s,
+// because a zraft node may try to reconnect only once a second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
 constexpr std::uint64_t missing_share = 10;  // a learner may miss 1/10 of the log when it is promoted
 
-// The numbers of members that etcd's clients see as voters. This includes a member that still waits for its vote.
+// Counts of the members that etcd's clients see as voters, including future voters that are still catching up.
 struct Voters {
   std::size_t all = 0;
   std::size_t started = 0;

@@ -55,8 +55,8 @@ void MemberReconciler::poll_at_change(Duration pause_max) {
 void MemberReconciler::poll() {
   host::survey_nodes(loop_, client_, {group_}, {options_.own_address}, [this](host::Survey own, const auto& silent) {
     if (!silent.empty()) return poll_later(forming_pause);
-    // `own.others` has this node's statuses for the group. Drops those that are no current member: the status of a node
-    // that is still forming the group, and that of a removed member, which may be listed beside its successor.
+    // `own.others` has this node's statuses for the group. Keeps only the status of a current member. The list may also
+    // have a candidate that is still forming the group, or a removed member beside its successor.
     std::erase_if(own.others,
                   [](const auto& row) { return host::is_candidate(row) || row.is(net::MemberRole::removed); });
     if (own.others.empty() || own.others.front().leader.empty()) want();
@@ -200,8 +200,8 @@ void MemberReconciler::compare(const net::PeerStatus& member) {
 }
 
 // Looks in `rows`, the statuses of other nodes, for a second cluster with this cluster's id, and reports it as a
-// problem of this node. The exception is a copy of a member's data that was forced to run alone elsewhere, for example
-// for a test. Such a copy causes only a warning, because this cluster still has all its members and can stay ready.
+// problem of this node. A forced copy (is_forced_copy()), such as one made for a test, causes only a warning: this
+// cluster still has all its members and can stay ready.
 void MemberReconciler::report_rivals(const net::PeerStatus& member, host::Statuses rows) {
   const auto is_copy = [&member](const net::PeerStatus& row) { return is_forced_copy(member, row); };
   const auto copy = std::ranges::find_if(rows, is_copy);
@@ -224,8 +224,8 @@ void MemberReconciler::report_rivals(const net::PeerStatus& member, host::Status
 }
 
 void MemberReconciler::configure_store(const net::PeerStatus& member) {
-  // A new leader configures the store only after it has applied its log. Until then it may report an outdated group
-  // version. It would then propose `before_etcd_rules`, and those settings would drop history at once.
+  // A new leader configures the store only after it has applied its log. Before that, its group version may be
+  // outdated, so it could wrongly propose `before_etcd_rules`, which would drop history at once.
   if (log_as_new_leader_.term != member.term) log_as_new_leader_ = {.term = member.term, .index = member.last};
   if (member.applied < log_as_new_leader_.index) return poll_later(quick_pause);
   const kv::Configure& wanted = member.version >= versions::v11 ? options_.store.now : options_.store.before_etcd_rules;

@@ -70,8 +70,8 @@ class MemberReconciler {
   void warn(const std::string& why);
   [[nodiscard]] Duration answer_time() const { return client_.attempt_timeout(); }
 
-  // want() asks the host to found or join the group. prepare() does the etcd-specific work before each step of the
-  // host.
+  // want() asks the host to found or join the group. The host does that in steps, and before each step prepare() does
+  // the etcd-specific work.
   void want();
   void prepare(const host::Found& step, GoOn go_on);
   void prepare(const host::Join& step, GoOn go_on);
@@ -106,13 +106,13 @@ class MemberReconciler {
   // The term and the group version at the time when this member, as the leader, last set the store's quota and
   // retention.
   std::pair<raft::Term, std::uint16_t> configured_;
-  // This member's last log position when it was first seen as the leader of its term. It configures the store only
-  // after it has applied the log up to here.
+  // The end of this member's log when the member was first seen as leader in its term. The store is configured only
+  // after the log is applied up to here.
   raft::Position log_as_new_leader_;
 };
 
-// True if the status `row` comes from a copy of `member`'s group that was forced to run alone. Such a copy has its own
-// leader, and runs at an address that no member of the group has.
+// True if the status `row` comes from a copy of `member`'s group that was forced to run as a cluster of its own. Such a
+// copy has its own leader, and runs at an address that no member of the group has.
 [[nodiscard]] bool is_forced_copy(const net::PeerStatus& member, const net::PeerStatus& row);
 
 }  // namespace zraft::etcd

@@ -29,8 +29,8 @@ class Editing : public std::enable_shared_from_this<Editing> {
       const bool has_member = status != nullptr && !status->peers.empty();
       if (has_member && status->peers.back().is(net::MemberRole::leader))
         return self->change(address, status->peers.back());
-      // The reply names the next node to ask in `reply.leader` if the leader has a new address, or if the asked node's
-      // member was removed. Otherwise the member's status names the leader.
+      // Finds the next node to ask. Usually the member's status names the leader. `reply.leader` is used instead if the
+      // leader has a new address, or if the asked node's member was removed.
       const bool is_named = !reply.leader.empty() || !has_member;
       const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);
       if (!next || !is_first) return self->retry_later();

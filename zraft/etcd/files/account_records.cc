@@ -82,8 +82,8 @@ std::optional<kv::ChangeAccounts> account_change_in(const etcdfiles::Request& re
   if (request.has_auth_disable()) return change_of(request.auth_disable());
   if (request.has_user_add()) return with_hash(request.user_add(), !request.user_add().options().no_password());
   if (request.has_user_delete()) return change_of(request.user_delete());
-  // Only etcd 3.4 lets a user log in after a change to the empty password. The files do not prove that 3.4 wrote them,
-  // so an empty password is not hashed here.
+  // After a change to the empty password, the user gets no hash and cannot log in. Only etcd 3.4 allows that login, and
+  // the files do not prove that 3.4 wrote them.
   if (request.has_change_password()) return with_hash(request.change_password(), /*may_be_empty=*/false);
   if (request.has_grant_role()) return change_of(request.grant_role());
   if (request.has_revoke_role()) return change_of(request.revoke_role());

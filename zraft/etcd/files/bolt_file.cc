@@ -14,10 +14,9 @@ namespace {
 
 constexpr std::size_t pages_for(std::size_t bytes) { return (bytes + page_size - 1) / page_size; }
 
-// True if the next item, of `next_item` bytes, starts a new leaf instead of joining the current leaf of `bytes` bytes.
-// That requires that the item does not fit into the leaf's last page, and that little of this page stays empty.
-// Otherwise the leaf grows onto further pages. Without the second condition, values of 4 KiB would take twice their
-// size.
+// True if the next item, of `next_item` bytes, starts a new leaf. `bytes` is the size of the current leaf. A leaf ends
+// only if the item does not fit into its last page and that page is nearly full. Otherwise the leaf grows onto further
+// pages. Ending a leaf on a half-empty page would make values of 4 KiB take twice their size.
 bool ends_leaf(std::size_t bytes, std::size_t next_item) {
   constexpr std::size_t waste_divisor = 16;
   const std::size_t free_bytes = pages_for(bytes) * page_size - bytes;
@@ -78,8 +77,8 @@ Bytes branch(std::uint64_t page, std::span<const Child> children) {
   return pages;
 }
 
-// Returns how many of the children go into the next branch page. bbolt panics when it deletes below a branch with one
-// child, so the last branch gets at least two children.
+// Returns how many of the children go into the next branch page. Never leaves a single child for the last page, because
+// bbolt panics when it deletes a key below a branch that has only one child.
 std::size_t end_of_branch(std::span<const Child> children) {
   std::size_t bytes = head_size;
   const auto is_over = [&bytes](const Child& child) { return (bytes += head_size + child.key.size()) > page_size; };

@@ -37,8 +37,8 @@ Result<std::optional<Reader::Head>> head_at(const Input& file, std::uint64_t off
   return head;
 }
 
-// Returns the newer intact head page. A crash may have torn either of the two. If the first is torn, the page size is
-// unknown, so the second is searched at all page sizes.
+// Returns the newer of the file's two head pages, ignoring a page that a crash has torn. The second page's offset is
+// the page size. If the first page is torn, that size is unknown, so all page sizes are tried.
 Result<Reader::Head> newest_head(const Input& file) {
   const auto first = head_at(file, 0);
   if (!first) return fail(first);

@@ -56,8 +56,8 @@ Result<std::vector<std::string>> segment_names_in(const DataDirectory& directory
   return names;
 }
 
-// Removes from `names` the WAL segments whose entries are all at or below `applied`. A segment's name contains the
-// index of its first entry. The newest of those segments stays in `names`, because the segment after it may be empty.
+// Removes fully applied WAL segments from `names`, except the newest of them. That segment stays because the next
+// segment may be empty. A segment's file name contains the index of its first entry.
 void drop_applied_segments(std::vector<std::string>& names, raft::Index applied) {
   const auto needed = std::ranges::find_if(names | std::views::reverse, [applied](std::string_view name) {
     std::uint64_t first = 0;
@@ -157,9 +157,9 @@ class MemberFiles {
     return files;
   }
 
-  // Reads the members from the newest *.snap file, which holds etcd's v2 store. If that file has no members, as in
-  // newer etcd releases without a v2 store, an older file or `in_database` is used. Like etcd, skips a damaged file, so
-  // more of the WAL is replayed. If etcd has taken no snapshot, returns an empty list: the WAL then has all membership
+  // Reads the members from etcd's v2 store, which is in the *.snap files. Uses the newest file that lists members. Like
+  // etcd, skips a damaged file, so more of the WAL is replayed. Newer etcd releases have no v2 store; the result is
+  // then `in_database`. If etcd has taken no snapshot, returns an empty list, because the WAL has all membership
   // changes.
   [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, const MembersAt& in_database) const {
     if (wal.snapshots().empty()) return MembersAt{};
@@ -295,8 +295,8 @@ class ImportProgress {
   std::chrono::steady_clock::time_point due_;
 };
 
-// Writes etcd's data as a snapshot into Import::snapshot_dir. `quota`: the group's default quota, 0 if it has none
-// (StoreImport::finish()). The snapshot's parts do not depend on the quota.
+// Writes etcd's data as a snapshot into Import::snapshot_dir. `quota` is the group's default quota, or 0 for none. It
+// goes to StoreImport::finish(), and does not affect the snapshot's parts.
 Result<backup::RestoreSource> stage_store(const Import& import, const std::string& group, std::uint64_t quota,
                                           ImportProgress& progress) {
   progress.say("reading " + import.from.member);

@@ -36,7 +36,7 @@ struct DataDirectory {
   [[nodiscard]] std::string places() const { return wal.empty() ? member : member + " and everything in " + wal; }
 };
 
-// What the directory holds after all entries of its WAL, committed or not.
+// A summary of etcd's data directory, as it would be after applying the whole WAL, including uncommitted entries.
 struct DirectorySurvey {
   std::uint64_t cluster_id = 0;
   std::uint64_t member_id = 0;  // the member that owns the directory
@@ -81,9 +81,10 @@ using AskForHashes = std::function<std::map<std::string, std::string>(std::int64
 [[nodiscard]] Result<TrialImport> try_import(const DataDirectory& directory, const AskForHashes& ask,
                                              const std::function<bool()>& is_stopped);
 
-// The parameters of an import, which writes the state that survey() describes into a host's snapshot directory: keys,
-// revisions, history and leases. Large values are copied from file to file. An import logs its progress, and leaves
-// nothing behind if it fails or is killed. Errors: as survey(), cancelled, no_space, and those of the host.
+// The parameters of an import. An import writes etcd's keys, revisions, history and leases into a host's snapshot
+// directory. Like survey(), it applies the whole WAL. Large values are copied from file to file. An import logs its
+// progress, and leaves nothing behind if it fails or is killed.
+// Errors: as survey(), cancelled, no_space, and those of the host.
 struct Import {
   DataDirectory from = {};
   std::string snapshot_dir = {};

@@ -21,7 +21,7 @@ bool parse_into(google::protobuf::MessageLite& message, BytesView bytes) {
   return bytes.size() <= INT32_MAX && message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
-// Returns the offset of the value in its encoded record. etcd writes the fields in order, so only the lease follows.
+// Returns the offset of `value` in the encoded `record`. etcd writes fields in order, so only `lease` follows `value`.
 std::optional<std::size_t> offset_in(BytesView record, BytesView value, std::int64_t lease) {
   using google::protobuf::io::CodedOutputStream;
   const std::size_t tail = lease == 0 ? 0 : 1 + CodedOutputStream::VarintSize64(static_cast<std::uint64_t>(lease));
@@ -46,8 +46,8 @@ class HistorySize {
       if (!is_done_) size_ -= std::exchange(newest_[std::hash<Bytes>()(item.key)], whole);
       return;
     }
-    // For a change in the compacted revision, etcd no longer has the key's previous version. The import may put an item
-    // without a value in that version's place (machines/rules/store_import.h), so the key is counted once more.
+    // Counts the key once more for a change at the compacted revision. etcd no longer has that key's previous version,
+    // so the import may add a placeholder item without a value (machines/rules/store_import.h).
     const bool is_first = item.mod_revision == compacted_;
     std::int64_t more = std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
     if (!is_first && (change.is_deletion || item.writes != 1)) more -= machines::quota_bytes(0, 0, false);
@@ -60,7 +60,7 @@ class HistorySize {
 
  private:
   const kv::Revision compacted_;
-  // True if etcd has finished the compaction. If it has not, a key may still have many versions before `compacted_`.
+  // True if etcd has finished compacting up to `compacted_`. Otherwise a key may still have many older versions.
   const bool is_done_;
   std::map<std::size_t, machines::Growth> newest_;
   machines::Growth size_;

@@ -69,8 +69,8 @@ class Database {
   [[nodiscard]] Result<machines::StoreImport> load() const;
   // Visits the items of the bucket `key` up to this revision, as they are stored.
   [[nodiscard]] Result<> visit_records(kv::Revision last, const std::function<void(BytesView, BytesView)>& take) const;
-  // Reads the pages that a running etcd may replace with any write: all pages of the leases, and the last pages of the
-  // keys.
+  // Reads the pages that any write of a running etcd may replace. These are all pages of the bucket `lease`, and the
+  // last pages of the bucket `key`.
   [[nodiscard]] Result<> read_changing_pages() const;
 
  private:

@@ -13,8 +13,8 @@
 namespace zraft::etcd {
 
 // Returns the hash that etcd would report for the contents of `store`, after a compaction at the revision `compacted`.
-// The hash covers etcd's sub-revision numbers. A store does not keep those of compacted changes, so they are read from
-// `database`.
+// The hash covers etcd's sub-revision numbers. For compacted changes, `store` lacks these numbers, so they are read
+// from `database`.
 // Requires: `store` is the result of `database.load()`, and compacted >= store.compacted(). Errors: those of the file.
 [[nodiscard]] Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Database& database,
                                                  kv::Revision compacted);

@@ -10,8 +10,8 @@
 
 namespace zraft::etcd {
 
-// Opens the database of a running etcd. Errors, also of later reads: as Database::open(). `corrupt` may mean that etcd
-// has compacted a large database meanwhile.
+// Opens the database of a running etcd. This call and later reads have the errors of Database::open(). `corrupt` can
+// also mean that etcd has compacted a large database during the read.
 [[nodiscard]] Result<Database> open_live_database(Input file);
 
 // Copies a file into memory. Used for the newest WAL segment, which a running etcd extends. Errors: those of the file.

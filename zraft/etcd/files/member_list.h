@@ -26,8 +26,8 @@ class MemberList {
   [[nodiscard]] bool add_stored(BytesView json);
   [[nodiscard]] bool add_removed(BytesView hexadecimal_id);
 
-  // Applies a membership change from the WAL, unless etcd would refuse it. No file records etcd's learner limit, so a
-  // learner beyond `learners_max` is accepted if the database lists it. Returns false if the change is invalid.
+  // Applies a membership change from the WAL, unless etcd would refuse it. A learner beyond `learners_max` is accepted
+  // if the database lists it, because no file records etcd's limit. Returns false if the change is invalid.
   [[nodiscard]] bool apply(const etcdfiles::MemberChange& change, const MemberList& in_database,
                            std::size_t learners_max);
   void apply(const etcdfiles::Publication& publication);

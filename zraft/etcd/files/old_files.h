@@ -24,8 +24,8 @@ namespace zraft::etcd {
 // True if a cluster of zraft has formed here, and nobody has wiped the folder `member` since.
 [[nodiscard]] bool has_trace_of_zraft(const DataDirectory& directory);
 
-// Lets etcd start on the directory again, which set_old_files_aside() has prevented.
-// Requires: zraft has no member in this directory, and the reason is not that a member's data was lost.
+// Lets etcd start on the directory again, by undoing the block that set_old_files_aside() has put in place.
+// Requires: zraft has no member in this directory, and has not lost a member's data here.
 [[nodiscard]] Result<> admit_etcd(const DataDirectory& directory);
 
 }  // namespace zraft::etcd

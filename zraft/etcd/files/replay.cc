@@ -54,10 +54,9 @@ void change_guards(Guards& guards, const etcdfiles::Request& request) {
   if (alarm.action() == pb::AlarmRequest::DEACTIVATE) guards.alarms.erase({alarm.alarm(), alarm.memberid()});
 }
 
-// Returns the identity whose permissions the store checks when it replays the request. Compactions and lease grants run
-// as the node itself, which skips the check: if etcd checks their user at all, it does so before writing the WAL. Other
-// requests run as the user in their header. If that name is empty, the request has no right to any key, but may revoke
-// a lease that has no keys.
+// Returns the identity whose permissions the store checks when it replays the request. A request runs as the user in
+// its header. An empty user name has no right to any key, but may revoke a lease that has no keys. Compactions and
+// lease grants run as the node itself, without a check: etcd makes any check for them before it writes the WAL.
 kv::Caller caller_of(const etcdfiles::Request& request) {
   if (request.has_compaction() || request.has_lease_grant()) return {.kind = kv::Caller::Kind::node};
   return {
@@ -84,8 +83,8 @@ std::uint64_t growth_of(const kv::RevisionCommand& command) {
   return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
 }
 
-// Returns the transaction without its nested transactions, and with only the key of each put. Every etcd release checks
-// the permissions for this remainder; only later releases also check the parts that are left out.
+// Returns the part of the transaction whose permissions every etcd release checks. That part has no nested
+// transactions, and only the key of each put. Later releases check the rest too.
 kv::Txn always_checked(kv::Txn operations) {
   for (auto* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) { return std::holds_alternative<kv::Txn>(one.what); });
@@ -203,9 +202,9 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
         etcdfiles::V2Request old;
         etcdfiles::Request request;
         if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
-          // `learners_max` applies only to entries that etcd had not applied yet, and not to etcd 3.4, which lacks that
-          // setting. For an applied entry, the setting may have been different at the time. The limit is then 1, and
-          // apply() accepts a further learner if the database lists it.
+          // Chooses etcd's learner limit for this entry. Unapplied entries use `learners_max`, except in etcd 3.4,
+          // which lacks that setting. Applied entries use 1, because the setting may have changed since. Beyond the
+          // limit, apply() still accepts a learner that the database lists.
           const bool is_undecided = entry.index() > applied.value && database.minor_version() != 4;
           const std::size_t limit = is_undecided ? learners_max : 1;
           if (!changes_members || now.members.apply(change, database.members(), limit)) return {};

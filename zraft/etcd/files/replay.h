@@ -51,9 +51,9 @@ struct Replayed {
   bool has_changed_rights = false;
 };
 
-// Applies the writes after the entry `applied` to `store`, which may be null. `learners_max`: etcd's learner limit,
-// used for entries that the database does not contain yet. Errors: corrupt, unsupported, and those of the files and of
-// the store.
+// Applies the WAL's writes after the index `applied` to `store`, which may be null. `learners_max` is etcd's learner
+// limit for the entries after `applied`.
+// Errors: corrupt, unsupported, and those of the files and of the store.
 [[nodiscard]] Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied,
                                       MembersAt members, std::size_t learners_max, machines::StoreImport* store);
 

@@ -40,9 +40,9 @@ Result<Input> without_hash(Input file, const LogSink& log) {
   return file;
 }
 
-// Returns a non-zero checksum of the file's first and last bytes, which identifies the file. These bytes suffice: the
-// file begins with the number of its last transaction, and usually ends with its SHA-256. A checksum of the imported
-// state would not identify the file, because that state also depends on the nodes that import it.
+// Returns a non-zero checksum that identifies the file. Only the first and last bytes are read: the file begins with
+// the id of its last transaction, and usually ends with its SHA-256. A checksum of the imported state would not do,
+// because that state also depends on the importing nodes.
 Result<std::uint32_t> digest_of_ends(const Input& file) {
   const std::uint64_t length = std::min(hashed_at_once, file.size);
   const Result<Bytes> head = file.read(0, length);

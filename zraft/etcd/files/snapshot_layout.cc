@@ -21,8 +21,8 @@ namespace {
 constexpr std::uint32_t key_page_bytes = 1U << 20U;
 constexpr std::size_t part_items_max = 1000;
 
-// The time to live of a lease that record_of() adds to the file for a key whose session or lease is not in the file. No
-// client knows of the added lease, so nobody will renew it.
+// The time to live of a stand-in lease. record_of() adds such a lease to the file when a key's own session or lease is
+// not in the file. No client knows the stand-in, so nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
 
 constexpr std::size_t change_key_size = 17;
@@ -91,8 +91,8 @@ Bytes SnapshotLayout::plan(const kv::Accounts& accounts) {
   for (std::size_t at = 1; at < places_.size(); ++at) {
     if (places_[at].mod_revision == places_[at - 1].mod_revision) places_[at].number = places_[at - 1].number + 1;
   }
-  // etcdutl takes the file's revision from its last record. If the snapshot's revision only deleted keys, no record has
-  // that revision. So a record is added for it: a deletion of the empty key, which no client can read or watch.
+  // etcdutl takes the file's revision from the last record. But no record has `revision_` if that revision only deleted
+  // keys. In that case, adds a deletion of the empty key at `revision_`. No client can read or watch the empty key.
   if (revision_ > (places_.empty() ? 1 : places_.back().mod_revision)) {
     places_.push_back({.mod_revision = revision_, .number = 0, .size = 0, .key = {}});
   }
