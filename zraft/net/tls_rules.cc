@@ -132,8 +132,8 @@ int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
   return has_name && (hosts_.empty() || std::ranges::any_of(hosts_, is_its)) ? X509_V_OK : X509_V_ERR_CERT_REJECTED;
 }
 
-// Checks revocation only if the peer is the client of the connection. A revoked node still cannot send any message,
-// because a node sends messages only over connections that it has opened as a client.
+// Checks revocation only if the peer is the client of the connection. That is enough to silence a revoked node, because
+// a node sends messages only over connections that it has opened as a client.
 int CertificateFilter::judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const {
   const auto is_listed = [this](const GoCertificate& one) { return is_revoked(one.x509); };
   if (role == CertificateRole::client && is_in_doubt_) return X509_V_ERR_UNABLE_TO_GET_CRL;

@@ -37,8 +37,8 @@ class CertificateFilter {
   // Reads the list of revoked certificates. It is trusted like the file of the CA, so neither its signature nor its
   // dates are checked. Errors: bad_request.
   static Result<CertificateFilter> load(const TlsRules& rules);
-  // Returns a copy to use while the revocation list cannot be read. Any certificate may be revoked then, so the copy
-  // refuses all certificates whose revocation it would check.
+  // Returns a copy of this filter to use while the revocation list cannot be read. Any certificate might be revoked, so
+  // the copy refuses every certificate that it would normally look up in the list.
   [[nodiscard]] CertificateFilter in_doubt() const;
   [[nodiscard]] bool is_in_doubt() const { return is_in_doubt_; }
   // True if the certificate is revoked, according to the last revocation file that could be read. Each list in that

@@ -23,9 +23,8 @@ void Allowance::State::add(std::size_t bytes) {
   if (static_cast<std::int64_t>(bytes) < 0) room->notify();
 }
 
-// The kinds of memory up to MemoryKind::watches are long-lived: waiting does not free them. Their allowances leave out
-// MemoryKind::reserve, the memory that is kept free for a deletion of all keys. Short-lived kinds may use that memory
-// temporarily, and this does not shrink a long-lived allowance.
+// The allowances of the long-lived kinds (up to MemoryKind::watches) exclude MemoryKind::reserve, the memory that is
+// kept free for a deletion of all keys. So these allowances do not shrink while short-lived kinds borrow the reserve.
 std::size_t Allowance::size() const {
   const Terms& terms = state_->terms;
   const MemoryAccount* const account = state_->account.get();

@@ -23,7 +23,7 @@ class Allowance {
  public:
   struct Terms {
     MemoryKind kind = MemoryKind::other;
-    // The allowance gets this many eighths of the node's memory that all other users leave free.
+    // The size of the allowance, in eighths of the memory that the node's other users leave free.
     std::int64_t eighths = 4;
     std::size_t least = 0;  // the minimum size, even when memory is short
     std::size_t most = SIZE_MAX;
@@ -45,9 +45,8 @@ class Allowance {
   [[nodiscard]] bool has_room(std::size_t amount, std::size_t own = 0) const;
   // Takes `amount` bytes until the returned Share is destroyed. Returns null unless has_room().
   [[nodiscard]] Share take(std::size_t amount, std::size_t own = 0) const;
-  // Returns the bytes that the users of this allowance must give back because the key-value stores have grown. This
-  // applies to connections and watches: they may borrow memory that the stores will need later, for their histories and
-  // for MemoryKind::reserve.
+  // Returns the bytes that this allowance's users must give back because the key-value stores have grown. Only
+  // connections and watches are affected, because they may borrow memory that the stores need later.
   [[nodiscard]] std::size_t surplus() const;
   // Returns the signal that is notified when more bytes may be available.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return state_->room; }

@@ -21,9 +21,9 @@ class ByteWindow {
   static constexpr std::size_t bytes_min = std::size_t{5} << 19;
   static constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
-  // True if a write of `bytes` may be sent now, which it may while `bytes_in_flight` is below a limit. The write itself
-  // may cross that limit. The limit is one window for a large write, two for a medium write and three for a small
-  // write, so that smaller writes need not wait for a larger one to complete.
+  // True if a write of `bytes` may be sent now. A large write may be sent while less than one window is in flight, not
+  // counting the write itself. The limit is two windows for a medium write and three for a small one, so that smaller
+  // writes need not wait for a larger write to complete.
   [[nodiscard]] bool has_room_for(std::size_t bytes, std::size_t bytes_in_flight) const {
     const std::size_t windows = bytes <= small_write_bytes ? 3 : bytes <= medium_write_bytes ? 2 : 1;
     return bytes_in_flight < windows * (bytes_min + further_bytes_);

@@ -15,21 +15,21 @@ namespace zraft::node {
 enum class Obstacle : std::uint8_t {
   none,
   not_running,       // the member is forming, loading, damaged, stopped or removed
-  no_roles,          // its node does not know what clients may do
-  electing,          // it has known no leader for a short time
-  no_leader,         // it has known none for longer than elections take
-  slow_machine,      // a call of its state machine does not return, or earlier entries are still being applied
-  no_commit,         // a majority does not store the leader's entries
+  no_roles,          // the member's node does not know the access roles of clients
+  electing,          // the member has been without a leader for a short time
+  no_leader,         // the member has been without a leader for longer than elections take
+  slow_machine,      // a call of the state machine does not return, or earlier entries are still being applied
+  no_commit,         // the leader's entries are not being stored by a majority
   log_full,          // log_bytes_max is reached
   backlog,           // snapshots do not keep up with the writes
   disk_full,         // the log has no room for any command
   disk_nearly_full,  // the rest of the disk is kept for snapshots and deletions
   quota,             // the store has reached the quota that an operator has chosen
-  memory,            // the store has reached the limit that the memory of the nodes sets
+  memory,            // the store is as large as the memory of the nodes allows
   alarm,             // an alarm of etcd is raised
 };
 
-// "other" for a value from a later release.
+// Returns "other" for a value that only a later release knows.
 [[nodiscard]] constexpr const char* name_of(Obstacle obstacle) {
   constexpr std::array names{"none",      "not_running", "no_roles", "electing",  "no_leader",        "slow_machine",
                              "no_commit", "log_full",    "backlog",  "disk_full", "disk_nearly_full", "quota",
@@ -38,12 +38,12 @@ enum class Obstacle : std::uint8_t {
   return number < names.size() ? names.at(number) : "other";
 }
 
-// True for the obstacles that hold at all members alike, because the store decides them.
+// True for the obstacles that come from the replicated key-value store, and so are the same at all members.
 [[nodiscard]] constexpr bool is_of_store(Obstacle obstacle) {
   return obstacle == Obstacle::quota || obstacle == Obstacle::memory || obstacle == Obstacle::alarm;
 }
 
-// True if the member's log takes no more entries, whoever leads.
+// True if the member's log has no room for more entries, no matter which member leads.
 [[nodiscard]] constexpr bool is_of_full_log(Obstacle obstacle) {
   return obstacle == Obstacle::log_full || obstacle == Obstacle::disk_full;
 }
@@ -63,7 +63,7 @@ struct Level {
   std::uint64_t used = 0;   // may exceed the limit
   std::uint64_t limit = 0;  // 0: there is none, or it is not known
 
-  // The bytes that are left. Without a limit, the largest number.
+  // Returns the bytes that are left, or UINT64_MAX if there is no limit.
   [[nodiscard]] constexpr std::uint64_t left() const {
     if (limit == 0) return UINT64_MAX;
     return used < limit ? limit - used : 0;
@@ -75,25 +75,25 @@ enum class Resource : std::uint8_t { none, quota, disk, memory };
 // All but `none`.
 inline constexpr std::array resources{Resource::quota, Resource::disk, Resource::memory};
 
-// "other" for a value from a later release.
+// Returns "other" for a value that only a later release knows.
 [[nodiscard]] constexpr const char* name_of(Resource resource) {
   constexpr std::array names{"none", "quota", "disk", "memory"};
   const auto number = static_cast<std::size_t>(resource);
   return number < names.size() ? names.at(number) : "other";
 }
 
-// What a member can do for the clients that ask it. A follower knows only its own obstacles and those of the store,
-// unless the leader has just refused a write that the follower has forwarded.
+// Whether a member can serve its clients. A follower knows its own obstacles and those of the key-value store. It knows
+// an obstacle of the leader only if the leader has just refused a forwarded write.
 struct Condition {
   bool can_read = true;   // linearizable reads are answered
   bool can_write = true;  // writes that add data are accepted
-  // With `can_write`, the obstacle is this member's own, and another member takes the writes.
+  // If `can_write` is true, the obstacle affects only this member, and another member takes the writes.
   Obstacle obstacle = Obstacle::none;
-  std::string why = {};            // the obstacle and what to do, for people
-  Level quota = {};                // of the store, if an operator has chosen one
-  Level disk = {};                 // the fuller one of log and snapshots; what zraft reserves counts as used
-  Level memory = {};               // that the keys and small values of the store may take
-  Resource next = Resource::none;  // the one that the smallest amount of new data would exhaust
+  std::string why = {};            // a human-readable description of the obstacle and its remedy
+  Level quota = {};                // the store's quota, if an operator has set one
+  Level disk = {};                 // the log's or the snapshots' disk, whichever is fuller; reserves count as used
+  Level memory = {};               // the memory for the keys and small values of the store
+  Resource next = Resource::none;  // the resource that new data would exhaust first
 
   // The level of one resource.
   [[nodiscard]] constexpr Level level_of(Resource resource) const {

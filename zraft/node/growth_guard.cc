@@ -8,7 +8,7 @@
 namespace zraft::node {
 namespace {
 
-// Limits for the pause between two attempts to hand over the leadership for lack of space, in election timeouts.
+// A leader that lacks disk space tries to hand over. These limit the pause between attempts, in election timeouts.
 constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
 // On a nearly full disk, a further snapshot is tried when the log has grown, or the state has shrunk, by this much.
@@ -23,8 +23,8 @@ bool GrowthGuard::has_room_for(std::size_t bytes) const {
 
 Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
   if (has_room_for(bytes)) return {};
-  // Commands that add no data, such as deletions, are always accepted. Only a state machine with a LargeState can tell
-  // which commands these are. For any other state machine, small entries are accepted instead.
+  // Always accept commands that add no data, such as deletions. Only a state machine with a LargeState can identify
+  // them. Without a LargeState, accept all small entries instead.
   if (member_.runner.has_large_state() ? !member_.runner.machine().adds_data(type, data, command)
                                        : bytes <= small_entry)
     return {};
@@ -65,8 +65,8 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
                  .disk = std::ranges::min({member_.log.disk(), member_.snapshots.disk(unsaved)}, {}, &Level::left)};
   found.disk.used = std::min(found.disk.used + unsaved, found.disk.limit);
   const Obstacle of_refused = is_recent ? obstacle_for(refused_->bytes) : Obstacle::none;
-  // `found` describes what stops a small write. Report what stops the last refused write instead in two cases: if
-  // nothing stops a small write, or if the refused write meets disk_full, which is the worse obstacle.
+  // So far, `found` holds the obstacle for a small write. Replace it with the obstacle for the last refused write if a
+  // small write has no obstacle, or if the refused write meets the worst one, disk_full.
   if (of_refused != found.obstacle && (found.obstacle == Obstacle::none || of_refused == Obstacle::disk_full)) {
     found.obstacle = of_refused;
     found.bytes = refused_->bytes;

@@ -21,8 +21,8 @@
 
 namespace zraft::node {
 
-// After a write is refused, shortage() keeps reporting for this long whether a write of that size would be refused. A
-// successful write ends this earlier.
+// How long shortage() remembers the size of a refused write, and reports the obstacle for writes of that size. A
+// successful write clears the remembered size earlier.
 constexpr Duration refusal_memory = Duration::seconds(120);
 // If writes are refused or stay uncommitted for this long, that is no longer normal operation.
 constexpr Duration long_wait = Duration::seconds(5);

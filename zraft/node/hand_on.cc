@@ -19,8 +19,8 @@ void Node::release_log(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
   CHECK(stopped_, "a running node changes its state");
   raft::Output rest = core_.take_output();
   raft::Write last = rest.write ? std::move(*rest.write) : raft::Write{};
-  // The log completes writes in order. Adding the hard state keeps this last write from being empty, so its completion
-  // shows that all earlier writes have completed.
+  // The log completes writes in order, so the completion of this last write shows that all earlier writes have
+  // completed. The hard state is added only so that the write is not empty.
   last.hard_state = core_.hard_state();
   seams_.log.write(std::move(last), Durability::durable,
                    [this, life = lifetime_.watch(), done = std::move(done)](Result<> written) mutable {

@@ -34,17 +34,17 @@ struct SnapshotNeeds {
   // Roughly the disk space that the state needs; set only if a snapshot can free disk space.
   std::optional<std::uint64_t> stored_bytes;
   bool has_waste = false;  // the last snapshot has left wasted disk space for the next snapshot to free
-  // The size of the values that are in no snapshot yet, as a percentage of the amount that may pile up while a snapshot
-  // is being written. At 100, writes count as faster than snapshots (SnapshotSaver::is_outrun).
+  // The size of the values that are in no snapshot yet, as a percentage of the most that may pile up during one
+  // snapshot. At 100, writes are considered to arrive faster than snapshots save them (SnapshotSaver::is_outrun).
   std::uint64_t unsaved_percent = 0;
   std::uint64_t unlogged_bytes = 0;  // the size of the values that are neither in a snapshot nor in the log
   // The size of the values that are in no snapshot yet, and that the state has copied instead of sharing a buffer.
   std::uint64_t copied_bytes = 0;
 };
 
-// A LongChanges function lists the changes of an entry that has too many to copy, such as a deletion of all keys. It
-// calls `show` for each change in order, and stops at the first error of `show`. It stays valid after later entries are
-// applied. `show` calls `event` to get the event of the change, which may read the disk.
+// A LongChanges function lists an entry's changes when they are too many to copy, as after a deletion of all keys. The
+// function calls `show` for each change in order, stops at the first error, and stays valid after later entries are
+// applied. `show` can call `event` to get the change's event; that call may read the disk.
 using ShowChange = std::function<Result<>(BytesView key, const std::function<Result<Bytes>()>& event)>;
 using LongChanges = std::function<Result<>(const ShowChange& show)>;
 
@@ -99,8 +99,8 @@ class LargeState {
 
   // The next functions may be called at any time.
 
-  // Returns an error once a request has found uncorrectable damage while reading a snapshot. That request has already
-  // failed. The error returned here makes the member stop, so that it repairs its snapshot.
+  // Returns an error if an earlier request has failed because of uncorrectable damage in a snapshot. The member then
+  // stops, and repairs its snapshot.
   [[nodiscard]] virtual std::optional<Error> damage() const { return std::nullopt; }
   // Returns the parts of a snapshot in which a read has found damage that it could correct.
   [[nodiscard]] virtual std::vector<std::string> take_corrected_parts() { return {}; }

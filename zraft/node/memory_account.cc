@@ -48,8 +48,8 @@ void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
 void MemoryAccount::note_measured(std::uint64_t bytes) {
   const std::int64_t other = std::max<std::int64_t>(static_cast<std::int64_t>(bytes) - drawn(), 0);
   const std::int64_t rise = other - held_[std::to_underlying(MemoryKind::other)].exchange(other);
-  // If the key-value stores have freed memory but the process has not shrunk, the heap is fragmented. Waiting does not
-  // free that memory. So it is added to `lasting_other_` at once, without waiting for end_period().
+  // If the key-value stores have freed memory but the process has not shrunk, the heap is fragmented. Fragmentation
+  // lasts, so add it to `lasting_other_` now instead of in end_period().
   const std::int64_t stores = held(MemoryKind::stores);
   if (const std::int64_t gaps = std::min(rise, std::exchange(measured_stores_, stores) - stores); gaps > 0) {
     lasting_other_ += gaps;

@@ -23,7 +23,7 @@
 namespace zraft::node {
 
 enum class MemoryKind : std::uint8_t {
-  // Long-lived kinds: waiting does not free them.
+  // Long-lived kinds: this memory is not freed just by waiting.
   stores,   // the keys, small values and histories of the key-value stores
   reserve,  // not in use, but kept free for what a deletion of all keys would allocate
   connections,
@@ -57,22 +57,22 @@ class MemoryAccount {
   void add(MemoryKind kind, std::int64_t bytes);
   // Records the measured total memory of the process. The part that exceeds drawn() counts as MemoryKind::other.
   void note_measured(std::uint64_t bytes);
-  // Ends a period of note_measured() calls. The lowest MemoryKind::other of the period then counts as memory that
-  // waiting does not free, such as fragmentation after a deletion of keys. Call both functions on the same thread.
+  // Ends a measurement period. The lowest MemoryKind::other that note_measured() has seen in the period then counts as
+  // permanently used, for example by fragmentation. Call this function on the same thread as note_measured().
   void end_period();
 
   // Returns the bytes that all users together may still take. Negative if they hold too much.
   [[nodiscard]] std::int64_t free() const;
-  // Returns the bytes that the long-lived kinds (MemoryKind::stores to `watches`) may still take. It assumes that the
-  // other kinds release their memory, so it does not change with the load.
+  // Returns the bytes that the long-lived kinds (MemoryKind::stores to `watches`) may still take. The memory of the
+  // short-lived kinds counts as free, so the result does not change with the load.
   [[nodiscard]] std::int64_t free_for_long_lived() const;
   // Returns the bytes that MemoryKind::stores may still take. Unlike free_for_long_lived(), it assumes that connections
   // and watches release their memory too (Allowance::surplus).
   [[nodiscard]] std::int64_t free_for_stores() const;
   // Returns the unused part of the memory that is set aside for the key-value stores. Connections and watches may not
-  // borrow it, because restoring a snapshot fills it faster than they could give it back.
+  // borrow this memory: a restore from a snapshot would need it faster than they could give it back.
   [[nodiscard]] std::int64_t promised() const;
-  // Returns the part of MemoryKind::other that waiting does not free (see end_period()), minus what an idle node holds.
+  // Returns the permanently used part of MemoryKind::other (see end_period()), minus what an idle node holds.
   [[nodiscard]] std::int64_t unaccounted() const;
   // Returns the signal that is notified when free() may have risen.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return room_; }

@@ -21,8 +21,8 @@ namespace zraft::node {
 
 class OldLogReads {
  public:
-  // Receives the entries that were read for a member. `news` is the error if the read has failed. It has Code::ok if
-  // this is the first successful read for that member, or the first after a failure. Otherwise it is nullopt.
+  // Receives the entries that were read for a member. If the read has failed, `news` is its error. After a successful
+  // read, `news` is nullopt if the previous read for that member succeeded too, and otherwise has Code::ok.
   using Done = std::function<void(raft::OldEntries entries, const std::optional<Error>& news)>;
 
   // Requires: the loop, the worker and the log outlive this object. `done` must not destroy it.

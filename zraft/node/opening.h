@@ -28,8 +28,8 @@ constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;
 // The fields that let a write open its client's session, without a separate request. Each write of the session carries
 // them until one of the writes is answered.
 struct Opening {
-  // An index that was committed before the client chose its provisional session id. It serves to detect a delayed copy
-  // of the write, which must not reopen a session that has ended.
+  // A log index that was committed before the client chose its provisional session id. This index lets the group detect
+  // a delayed copy of the opening write, which must not reopen a session that has ended.
   raft::Index after;
   std::uint32_t timeout_ms = 0;
   friend bool operator==(const Opening&, const Opening&) = default;

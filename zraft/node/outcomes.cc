@@ -6,8 +6,8 @@
 namespace zraft::node {
 namespace {
 
-// Reading the clock takes as long as applying a small entry. So while entries are quick, the clock is not read after
-// each one: if two readings are at most `quick_entries` apart, the next `untimed_max` entries are not timed.
+// If two readings of the clock are at most `quick_entries` apart, the next `untimed_max` entries are not timed. This
+// saves time, because reading the clock takes as long as applying a small entry.
 constexpr Duration quick_entries = Duration::microseconds(20);
 constexpr int untimed_max = 7;
 

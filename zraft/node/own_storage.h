@@ -7,7 +7,7 @@
 
 namespace zraft::node {
 
-// Runs `call`. Returns true if it has reached the default implementation of StateMachine::durable() or
+// Runs `call`. Returns true if `call` has invoked the default implementation of StateMachine::durable() or
 // StateMachine::commit().
 [[nodiscard]] bool runs_default(const std::function<void()>& call);
 

@@ -9,10 +9,10 @@ namespace zraft::node {
 namespace {
 
 constexpr std::size_t questions_max = 64;  // limit for the queries in one job, because answers may be large
-// A query first runs without reading the disk, to find which values it needs from there. That run is called a trial. A
-// job on the worker then fetches the values. These constants limit the concurrent jobs, the bytes per job, and the
-// trials per query. A query that exceeds the bytes or the trials is treated as a long query. Further trials are needed
-// if the state changes in between.
+// A query first makes a trial run without the disk, to find which values it needs. A job on the worker fetches those
+// values, and the query runs again. If the state has changed meanwhile, the query may need another fetch. These
+// constants limit the concurrent jobs, the bytes per job, and the trial runs per query. A query that exceeds either of
+// the last two limits is treated as a long query.
 constexpr std::size_t fetches_max = 2;
 constexpr std::uint64_t fetch_bytes_max = std::uint64_t{4} << 20;
 constexpr std::uint8_t trials_max = 3;

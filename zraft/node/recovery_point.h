@@ -29,8 +29,8 @@ namespace zraft::node {
   const auto mark = std::ranges::find(membership.removed, zero[0]);
   if (membership.removed.end() - mark < 3) return std::nullopt;
   const raft::Position last{{mark[1].value ^ zero[1].value}, {mark[2].value ^ zero[2].value}};
-  // A recovery before release 0.6.0 has stored only `mark`, without a position. The next two ids in `removed` are then
-  // those of real members, and decode to an implausibly large term or index.
+  // Reject an implausibly large term or index. Releases before 0.6.0 stored no position after `mark`, so the two
+  // decoded ids may be those of real members.
   return last.term.value >> 36U == 0 && last.index.value >> 56U == 0 ? std::optional(last) : std::nullopt;
 }
 

@@ -16,8 +16,8 @@
 
 namespace zraft::node {
 
-// Avoids a false report of ThreadSanitizer, also in a user's program. liburing maps a ring without the C library, so
-// ThreadSanitizer does not notice when a new ring reuses the addresses of a ring that another thread has closed. This
+// Avoids a false report of ThreadSanitizer, also in a user's program. A new ring may reuse the addresses of a ring that
+// another thread has closed. ThreadSanitizer misses that reuse, because liburing maps rings without the C library. This
 // call makes all uses of the old ring happen before those of the new ring.
 inline void order_rings() {
   static std::atomic<unsigned> changes;

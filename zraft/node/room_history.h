@@ -16,9 +16,9 @@ class RoomHistory {
  public:
   static constexpr Duration lasts_after = Duration::seconds(600);
 
-  // Records that a node reports `total` bytes as its total memory. Returns whether this total has been stable for
-  // `lasts_after`, is a recent reduction, or is just recent. `run` identifies the node's process, so a restart begins
-  // the wait again.
+  // Records that a node reports `total` bytes of memory. Returns `lasting` if the total has not changed for
+  // `lasts_after`. Otherwise returns `reduced` if the total has fallen, or else `recent`. `run` identifies the node's
+  // process; a new process must wait `lasts_after` again.
   Room::Age note(std::int64_t total, std::uint64_t run, Instant now) {
     if (total != total_ || run != run_) lasts_at_ = now + lasts_after;
     total_ = total;
@@ -30,8 +30,8 @@ class RoomHistory {
 
  private:
   std::int64_t total_ = -1;
-  // The total with which a report is compared to detect a reduction: the last total that was stable for `lasts_after`,
-  // or the largest total reported since then.
+  // A reported total below this value is a reduction. The value is the last total that was stable for `lasts_after`, or
+  // the largest total reported since then.
   std::int64_t former_ = 0;
   std::uint64_t run_ = 0;
   Instant lasts_at_;

@@ -47,9 +47,9 @@ void RoomWaiter::wake() {
   });
 }
 
-// Returns the earliest time for the next retry. A waiter retries at most once per `pause_`. If all waiters retried at
-// the same moment, capacity that is freed just after it would stay unused for a whole pause. So each waiter has its own
-// offset within the pause. Multiples of the golden ratio spread these offsets evenly.
+// Returns the earliest time for the next retry. A waiter retries at most once per `pause_`, and each waiter has its own
+// offset within the pause. If all waiters retried together, capacity freed just afterwards would stay unused for a
+// whole pause. Multiples of the golden ratio spread the offsets evenly.
 Instant RoomWaiter::next_turn() const {
   const std::uint64_t number = signals_.empty() ? 0 : signals_.begin()->second;
   const Duration phase = pause_ * static_cast<std::int64_t>(number * 40'503 % 65'536) / 65'536;

@@ -38,9 +38,9 @@ class RoomSignal {
 // Retries a task when a RoomSignal is notified. Runs on one loop, which must outlive this object.
 class RoomWaiter {
  public:
-  // `retry` is the task. It must call wait() or wait_until() again if it still has to wait, and it may destroy this
-  // object. Signals trigger it at most about once per `pause`, because on a busy node they are notified all the time.
-  // Requires: `pause` is positive.
+  // `retry` is the task to retry. If the task must wait longer, it must call wait() or wait_until() again. The task may
+  // destroy this object. Signals run the task at most about once per `pause`, because a busy node notifies them all the
+  // time. Requires: `pause` is positive.
   RoomWaiter(Loop& loop, Duration pause, Task retry) : loop_(loop), pause_(pause), retry_(std::move(retry)) {}
   ~RoomWaiter();
   RoomWaiter(const RoomWaiter&) = delete;

@@ -25,8 +25,8 @@ void RoundTrip::measure() {
   });
 }
 
-// Records a measured round trip. The result is the minimum over the last two `round_trip_period`s only, because the
-// nearest majority may now be further away than it was.
+// Records a measured round trip. time() is the minimum of the current and the previous `round_trip_period`. Older
+// measurements are dropped, because the round trip to a majority may have become longer.
 void RoundTrip::note(Duration time) {
   if (time_ == Duration{} || round_trip_period <= loop_.now() - period_began_) {
     time_ = time_ == Duration{} ? time : shortest_in_period_;

@@ -112,8 +112,8 @@ bool SnapshotSaver::has_long_log(std::uint64_t log_bytes) const {
   return rules_.bytes > 0 && log_bytes + needs_.unlogged_bytes >= due_after;
 }
 
-// A snapshot is considered once every SnapshotRules::entries entries, at indexes that are the same for all members of
-// the group. Returns the number of entries from `index` to the next such index.
+// Returns the number of entries from `index` to the next index at which a snapshot is considered. Those indexes are
+// SnapshotRules::entries apart, and are the same for all members of the group.
 std::uint64_t SnapshotSaver::entries_to_mark(raft::Index index) const {
   const std::uint64_t entries = rules_.entries;
   return entries == 0 ? UINT64_MAX : (entries - (index.value + group_.value % entries) % entries) % entries;
@@ -124,8 +124,7 @@ bool SnapshotSaver::is_due(raft::Index index) const {
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, index);
   if (has_long_log(log_bytes)) return true;
   if (entries_to_mark(index) != 0) return false;
-  // A snapshot processes the whole state. So a larger state needs a longer log first, or snapshots would be most of the
-  // work.
+  // The cost of a snapshot grows with the state. A larger state waits for a longer log, so snapshots do not dominate.
   const std::uint64_t state_bytes = snapshot_work();
   return state_bytes <= small_snapshot || state_bytes <= log_bytes * 2;
 }
@@ -141,8 +140,7 @@ bool SnapshotSaver::wastes_disk() const {
          needed + *needs_.stored_bytes / 2 <= machine_.snapshots().newest_bytes();
 }
 
-// When the group is idle, a shorter log than is_due() requires already triggers a snapshot, because the snapshot then
-// delays no writes.
+// In an idle group a snapshot delays no writes, so the log need not be as long as is_due() requires.
 void SnapshotSaver::on_idle() {
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, machine_.applied());
   const bool is_long = long_log <= log_bytes && snapshot_work() <= log_bytes * 8;
@@ -156,9 +154,9 @@ void SnapshotSaver::on_log_full() {
   machine_.pump_later();
 }
 
-// While a snapshot is being written, new values pile up in memory (SnapshotNeeds::unsaved_percent). Returns true if
-// they pile up faster than a steady rate, at which they would reach 100 percent after nearly twice the duration of the
-// last snapshot.
+// SnapshotNeeds::unsaved_percent measures the new values that pile up in memory while a snapshot is being written.
+// Returns true if that percentage is ahead of schedule. On schedule, it rises steadily from `unpaced_percent` to 100 in
+// nearly twice the time that the last snapshot took.
 bool SnapshotSaver::is_ahead_of_snapshot() const {
   if (!is_saving_routinely() || needs_.unsaved_percent <= unpaced_percent || is_outrun()) return false;
   const auto percent = static_cast<std::int64_t>(needs_.unsaved_percent - unpaced_percent);
@@ -220,7 +218,7 @@ void SnapshotSaver::write(const raft::SnapshotMeta& meta, Result<SnapshotTask> t
     if (task.error().code == Code::unsupported && !can_sync_) no_snapshots_ = task.error();
     return end_save(meta, fail(task));
   }
-  // The task may use data of the machine, so it keeps the machine alive.
+  // The lambda keeps the state machine alive, because `task` may use the machine's data.
   auto careful = [machine = machine_.machine(), task = std::move(*task)](SnapshotWriter& writer) mutable {
     return guarded([&] { return task(writer); });
   };
@@ -253,7 +251,7 @@ void SnapshotSaver::end_save(const raft::SnapshotMeta& meta, Result<> written) {
   if (!life.is_over()) machine_.pump();
 }
 
-// Schedules the retry of a failed snapshot. There is no pause if a caller of save_now() is waiting for the next
+// Schedules the retry of a failed snapshot. The retry starts at once if a caller of save_now() is waiting for the next
 // snapshot. That caller gets the error if the retry fails too.
 void SnapshotSaver::retry(const Error& why) {
   const Duration again = waiting_.empty() ? retry_after_ : Duration{};

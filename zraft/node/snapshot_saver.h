@@ -45,10 +45,10 @@ class SnapshotSaver {
   SnapshotSaver(SnapshotSaver&&) = delete;
   SnapshotSaver& operator=(SnapshotSaver&&) = delete;
 
-  // Writes a snapshot, now or after more entries. `done` gets a success once the snapshot is durable, or the error of
-  // the machine or the disk. With `tidies`, the snapshot frees as much disk space as possible (LargeState::tidy).
+  // Writes a snapshot; more entries may be applied first. Calls `done` when the snapshot is durable or has failed. With
+  // `tidies`, the snapshot frees as much disk space as possible (LargeState::tidy).
   void save_now(Saved done, bool tidies = false);
-  // Writes a snapshot or syncs the machine, now or after more entries, so that the log can be dropped.
+  // Writes a snapshot or syncs the state machine, so that the log can be dropped. More entries may be applied first.
   void shorten_log();
   // The group is idle. Writes a snapshot if the log is long, because this releases memory and shortens the next start.
   void on_idle();
@@ -77,11 +77,11 @@ class SnapshotSaver {
   [[nodiscard]] std::uint64_t copied_bytes() const {
     return needs_.copied_bytes + (is_saving_ ? saved_needs_.copied_bytes : 0);
   }
-  // True if the values written during the snapshot in progress have reached their limit, so writes arrive faster than
-  // snapshots save them. Always false during a snapshot on request or for a repair, because those take long.
+  // True if writes arrive faster than snapshots save them: SnapshotNeeds::unsaved_percent has reached 100 during the
+  // current snapshot. Always false during a snapshot that was requested or is a repair, because those take long.
   [[nodiscard]] bool is_outrun() const { return is_saving_routinely() && needs_.unsaved_percent >= 100; }
-  // True if writes at their current rate would reach their limit (is_outrun()) before the snapshot in progress ends.
-  // Large writes then pause briefly, which avoids a long pause later.
+  // True if, at the current rate of writes, is_outrun() would become true before the current snapshot ends. Large
+  // writes then pause briefly, which avoids a long pause later.
   [[nodiscard]] bool is_ahead_of_snapshot() const;
 
   // --- for the runner ---

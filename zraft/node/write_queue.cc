@@ -30,8 +30,8 @@ constexpr const char* has_ended = "the leader was stopped or removed, and nothin
 constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
-// `cost` is the time to apply one command. The limit for unapplied entries is never below `allowance_min`. True if even
-// so few commands take longer than `unapplied_time_max`. A write within that limit may then still miss its deadline.
+// True if even `allowance_min` commands, the lowest limit for unapplied entries, take longer than `unapplied_time_max`.
+// Even a write that fits the limit may then miss its deadline. `cost` is the time to apply one command.
 bool is_slow(Duration cost) { return unapplied_time_max < cost * static_cast<std::int64_t>(allowance_min); }
 
 }  // namespace
@@ -124,9 +124,8 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
   });
 }
 
-// Records that the next `count` log indexes will hold entries from this queue, because only such entries count towards
-// the limit for unapplied entries. If the node then refuses the entries, the other entries that get these indexes are
-// counted in their place.
+// Records that the next `count` log indexes will hold entries from this queue. Only such entries count towards the
+// limit for unapplied entries. The indexes count even if the node refuses these entries and appends others instead.
 void WriteQueue::note_next_entries(std::size_t count, std::size_t bytes) {
   window_.on_sent(bytes);
   const raft::Index end = node_.runner().applied() + node_.unapplied();
@@ -155,10 +154,10 @@ std::size_t WriteQueue::room_for(std::size_t bytes) const {
   return allowance_ - std::min(allowance_, unapplied());
 }
 
-// Estimates, with a margin, when an entry that enters the log now will be answered.
-// - After a single slow batch the estimate is capped, so that writes with long timeouts are not refused.
-// - After two slow batches in a row there is no cap.
-// - If no entry is unapplied, the estimate is now. The next write is then admitted, and measures `cost_` anew.
+// Estimates, with a margin, when an entry that enters the log now will be answered. The estimate is capped unless the
+// last two batches were both slow. Otherwise one slow batch would make the queue refuse even writes with long timeouts.
+// If all entries are applied, returns the current time, so that the next write is admitted and `cost_` is measured
+// anew.
 Instant WriteQueue::earliest_answer() const {
   if (unapplied() == 0) return loop_.now();
   const auto wait = [this](Duration cost) { return cost * static_cast<std::int64_t>(unapplied() + 1) * 3 / 2; };
@@ -209,8 +208,8 @@ void WriteQueue::enqueue(Waiting write) {
                     : waiting_.push(flow, bytes, std::move(write), of_machine);
 }
 
-// Refuses writes while the queue is too full. It takes them from the back, where the caller with the longest backlog
-// has its newest write. A write of the flow `after_all` is at the back only to keep its order, so it is never refused.
+// Refuses writes from the back of the queue while the queue is too full. The back holds the newest write of the caller
+// with the longest backlog. A write of the flow `after_all` is never refused: it is at the back only to keep its order.
 void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {
@@ -285,8 +284,8 @@ void WriteQueue::arm() {
   timer_ = loop_.wake_at(loop_.now() + waiting_sweep_interval, [this] {
     timer_ = {};
     sweep();
-    // Besides on_applied(), this timer must release writes too: the limits also relax as time passes, when the node
-    // refuses writes, and when it stops leading.
+    // Releasing writes in on_applied() is not enough. Room also appears as time passes, when the node refuses writes,
+    // and when the node stops leading.
     release();
     arm();
   });

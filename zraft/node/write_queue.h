@@ -48,8 +48,8 @@ class WriteQueue {
   void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
-  // The values of Flow::kind. They say whether Flow::caller identifies a session, a connection (`link`) or a user
-  // inside this process (`handle`). `barrier` is only for `after_all`.
+  // The values of Flow::kind, which says what Flow::caller identifies: a session, a connection (`link`), or a caller
+  // inside this process (`handle`). `barrier` is used only by the flow `after_all`.
   enum Kind : std::uint8_t { session, link, handle, barrier };
   // A write of this flow enters the log after all writes that are already waiting. A full queue does not refuse it.
   static constexpr Flow after_all{.kind = barrier};

@@ -30,8 +30,8 @@ bool Core::is_in_early_election() const { return early_election_ && now_ < early
 
 bool Core::competes_early() const { return is_in_early_election() && early_election_->competes && can_campaign(); }
 
-// Begins an election that does not wait for the election timeout. Returns false, and begins none, while this member is
-// bound by its promise to elect nobody else during a leader's lease (thesis 6.4.1).
+// Begins an election without waiting for the election timeout. Does nothing and returns false while a leader's lease
+// may still last, because this member has promised to elect no other leader during the lease (thesis 6.4.1).
 bool Core::begin_early_election(NodeId gone) {
   if (now_ < config_.promised_until || (config_.lease_reads && is_protecting_leader())) return false;
   early_election_ = {.gone = gone, .end = now_ + config_.election_timeout};
@@ -51,8 +51,8 @@ void Core::on(const LookForLeader& /*input*/) {
   look_for_leader();
 }
 
-// Notes that `voter` has no leader. This member has asked all voters for the leader before, but `voter` may have been
-// down then. So it sends that request to `voter` again.
+// Notes that `voter` has no leader. Also repeats this member's question to `voter` about who leads, because `voter` may
+// have been down when the question was first sent.
 void Core::note_leaderless(NodeId voter) {
   if (!leaderless_voters_ || !membership().is_voter(voter) || is_among(*leaderless_voters_, voter)) return;
   leaderless_voters_->push_back(voter);

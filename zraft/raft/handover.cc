@@ -17,20 +17,18 @@ constexpr std::int64_t timeouts_without_service = 4;  // election timeouts after
 
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
-// True if this leader's state machine is far behind that of another voter, because it hangs or replays a long log. The
-// lag is measured in rounds (pace.h): a round ends when this machine has applied what the fastest machine had applied
-// at the round's start. The leader is late if the current round has reached the time limit. It is also late if two
-// rounds in a row reach half the limit, because the node refuses writes to keep a slow machine's rounds short.
+// True if this leader's state machine is far behind another voter's, for example because it hangs. The lag is how long
+// this machine has been trying to reach an index that the fastest machine had already applied (pace.h). The allowed lag
+// is halved if reaching the previous such index was slow too. Otherwise a steadily slow machine might go unnoticed,
+// because its node refuses writes to keep the lag short.
 bool Core::is_late(const Leader& role) const {
   const Duration time_limit = config_.election_timeout * timeouts_without_service;
   return (role.pace.was_slow() ? time_limit / 2 : time_limit) <= role.pace.lag(now_);
 }
 
-// Chooses the target of a handover. In this order, it prefers a voter that can_serve() clients, one whose log is not
-// full, one with a higher priority, and one with a longer log. A voter with priority 0 is chosen only if this leader's
-// state machine lags (is_late).
-// can_serve() depends on recent answers, and there are none just after the group was idle. drive_handover() then waits
-// for them.
+// Chooses the voter to hand over to. The criteria, most important first: can_serve(), a log that is not full, a higher
+// priority, a longer log. A voter with priority 0 is chosen only if this leader's state machine lags (is_late).
+// The chosen voter may fail can_serve(), for example just after the group was idle. drive_handover() then waits.
 std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr) return std::nullopt;
@@ -101,8 +99,8 @@ void Core::drive_handover(Leader& role) {
 // - Its state machine has lagged for that long behind the state machine of another voter.
 // - A voter with a higher priority is up to date.
 void Core::give_way(Leader& role, const Tick& tick) {
-  // A long query keeps the state machine from applying entries. So the measurement of its lag restarts while one runs,
-  // which gives the machine time to catch up afterwards.
+  // Restart the measurement of the lag while a long query runs. The query keeps the state machine from applying
+  // entries, and the machine needs time to catch up afterwards.
   if (tick.runs_long_query) role.pace = {};
   role.pace.note(applied_, role.front, now_, config_.election_timeout);
   if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
@@ -118,10 +116,11 @@ void Core::give_way(Leader& role, const Tick& tick) {
   if (is_full || is_late(role) || is_preferred) hand_over(role, {.target = *best, .is_named = is_preferred});
 }
 
-// Hands over if the leader's disk stalls, because a leader answers a write only when the entry is durable in its own
-// log. The disk counts as stalled if it has not stored entries for an election timeout, and the other voters have
-// committed them. Their disks work, so one of them can lead at once. They must also have been ahead for half an
-// election timeout. Otherwise a group whose disks are all slow would pass the leadership around.
+// Hands over if the leader's disk stalls, because a leader must store a write before it answers. All of these must
+// hold:
+// - The leader has waited for its disk for an election timeout.
+// - The other voters have committed entries that the leader has not stored, so their disks work.
+// - The leader has lagged for half an election timeout. This prevents endless handovers when all disks are slow.
 void Core::leave_stalled_disk(Leader& role) {
   if (role.handover || disk_answers() || commit_ <= promises_.durable()) return;
   if (role.pace.lag(now_) < config_.election_timeout / 2) return;

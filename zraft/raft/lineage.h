@@ -45,8 +45,8 @@ namespace zraft::raft {
   return founder == membership.voters.end() ? NodeId{} : *founder;
 }
 
-// True if the member `self`, whose log ends in `last_term`, must not campaign yet. That is so if another member has
-// started the group alone in that term, because `self` may then be missing membership changes by that founder.
+// True if `self` must not campaign yet, because another member (the founder) has started the group alone in
+// `last_term`, the term of the last entry of `self`. The log of `self` may then lack the founder's membership changes.
 [[nodiscard]] inline bool waits_for_founder(const Membership& membership, NodeId self, Term last_term) {
   const NodeId founder = founder_in(membership, last_term);
   return founder != NodeId{} && founder != self;

@@ -29,8 +29,8 @@ static std::size_t nearly_full(const Config& config) { return config.log_bytes_m
 
 bool Core::has_room() const { return log_.bytes() <= nearly_full(config_); }
 
-// Shrinks a nearly full log, or requests a snapshot, so that this member can take over: a leader does not hand over to
-// a member whose log is full. New entries trigger the same shrinking, but a leader that is stuck sends none.
+// Shrinks a nearly full log, or requests a snapshot, because a leader does not hand over to a member whose log is full.
+// Normally new entries trigger the shrinking, but a leader that is stuck sends no entries.
 void Core::make_room_to_lead() { static_cast<void>(shrink_log_to(nearly_full(config_))); }
 
 // `taken`: the size of the entries that are about to be appended before this one.
@@ -51,11 +51,11 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
   return Code::ok;
 }
 
-// Returns how many of the first entries of `append` a follower accepts although its log is full.
-// Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, and so all entries before it. A
-// follower must therefore accept these earlier entries. It cannot free memory for them with a snapshot, because after a
-// restart it does not know what is committed. Its log still stays bounded, because the entries all fit in the leader's
-// memory. A follower whose log is mostly committed can take a snapshot, so it accepts no command beyond its limit.
+// Returns how many leading entries of `append` a follower accepts although its log is full. It accepts entries without
+// a command. If its log is mostly uncommitted, it also accepts commands of earlier terms.
+// Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, which follows those commands. A
+// follower cannot make room with a snapshot until it learns what is committed, so a refusal would block the group. The
+// follower's log stays bounded, because all these entries fit in the leader's memory.
 std::size_t Core::count_exempt(Term term, const Append& append) const {
   const Index commit = std::max(commit_, std::min({append.commit, append.previous.index, log_.last().index}));
   const bool is_mostly_uncommitted = log_.bytes_after(commit) * 2 >= log_.bytes_after(snapshot_.last.index);

@@ -40,10 +40,9 @@ void Core::on(const OldEntries& input) {
   send(input.member, Append{.previous = *input.previous, .commit = commit_, .entries = input.entries});
 }
 
-// Detects a lost append to a member that needs entries that are no longer in the leader's memory. The leader sends an
-// empty append, which the member rejects if earlier entries are missing (P32 in test/pitfalls.md). That append needs
-// the term of the last entry sent. The term is unknown if that entry was sent from memory and the log was compacted
-// since. The leader then probes the member again instead.
+// Detects a lost append to a member that is catching up from the leader's disk. The leader sends an empty append, which
+// the member rejects if it lacks earlier entries (P32 in test/pitfalls.md). The empty append needs the term of the last
+// entry sent. If compaction has made that term unknown, the leader probes the member again instead.
 void Core::look_for_lost_message(Progress& progress) {
   if (!reads_old_log_ || progress.can_send(config_.replication)) return;
   const std::optional<Position> previous = progress.old_previous();

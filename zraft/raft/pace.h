@@ -16,9 +16,9 @@ namespace zraft::raft {
 
 class Pace {
  public:
-  // Records that the member has applied the log up to `applied`, and the fastest member up to `front`. Progress is
-  // measured in rounds: a round ends when the member has applied what the fastest member had at the round's start. The
-  // member keeps up if its rounds take less than `limit`.
+  // Records two applied indexes: `applied` is this member's, and `front` is the fastest member's. Progress is measured
+  // in rounds. A round ends when this member reaches the `front` of the round's start. The member keeps up if its
+  // rounds take less than `limit`.
   void note(Index applied, Index front, Instant now, Duration limit) {
     // `applied` is below `applied_` if the member has restarted.
     const bool is_in_time = began_ && now - *began_ < limit && applied_ <= applied;

@@ -32,9 +32,8 @@ bool Core::drops_only_lost(const Reconfigure& input) const {
          input.wanted.find(input.lost) == nullptr && input.wanted.voters == others;
 }
 
-// True while a single-step change from three voters to two may be uncommitted. The two other voters of the previous
-// membership may then still form a majority without this member. So this member must not yet continue alone as the
-// survivor of two voters, which is safe only if it is in every majority.
+// True while a single-step change from three voters to two may be uncommitted. This member must not continue alone
+// during that time, because the other two of the three voters may still form a majority without it.
 bool Core::may_have_third_voter() const {
   if (log_.membership_index() <= commit_ || membership().is_joint() || membership().voters.size() != 2) return false;
   return log_.membership_at(log_.membership_index() - 1).membership.voters.size() > 2;
@@ -48,9 +47,8 @@ bool Core::succeeds_voter(NodeId learner) const {
   return membership().voters.size() < before.voters.size() && before.find(learner) == nullptr;
 }
 
-// True if this member and `lost` are the only two voters, and this member may continue alone. This requires that it has
-// had a leader since its start. Otherwise the other voter may have declared this member lost while it was down, and may
-// have continued alone itself.
+// True if this member and `lost` are the only two voters, and this member may continue alone. This member must have had
+// a leader since its start. Otherwise `lost` may already have continued alone while this member was down.
 bool Core::is_survivor_of(NodeId lost) const {
   const Membership& now = membership();
   if (!is_one_of_two(now, config_.self, lost)) return false;
@@ -84,8 +82,8 @@ void Core::replace_without_leader(const Reconfigure& input) {
   adopt(role, single_step(membership(), std::move(wanted)));
 }
 
-// Appends a membership before the group's first election. Only the founder does this, the member that has started the
-// group alone. The entry gets the same term as the group's initial entries, because no leader has sent it either.
+// Appends a membership before the group's first election. Only the founder calls this: the member that has started the
+// group alone. The entry gets the term of the group's initial entries, because like them it comes from no leader.
 void Core::append_as_founder(const Membership& wanted) {
   Bytes payload;
   encode(wanted, payload);
@@ -95,11 +93,10 @@ void Core::append_as_founder(const Membership& wanted) {
   tell(Event::Kind::adopts_membership, {}, position);
 }
 
-// Returns the log index of the newest membership that this member knows to be committed. show_membership() sends it to
-// `other`, so that `other` can detect that it runs on an old copy of its disk. Returns 0 if the index is useless for
-// that: if it is that of the group's first membership, or if `other` is the only voter in it.
-// A change begins only after the previous change is committed. So the next-to-last membership of the log is committed
-// even while the commit index is unknown, as after a restart.
+// Returns the log index of the newest membership known to be committed, for show_membership() to send to `other`.
+// Returns 0 for the group's first membership, and for a membership in which `other` is the only voter. Neither could
+// prove to `other` that it runs on an old copy of its disk.
+// The next-to-last membership is always committed, because a change begins only after the previous one is committed.
 Index Core::membership_to_show(NodeId other) const {
   const auto& all = log_.memberships();
   const auto& [index, committed] = commit_ < all.back().index && all.size() > 1 ? all[all.size() - 2] : all.back();
@@ -107,17 +104,17 @@ Index Core::membership_to_show(NodeId other) const {
   return index <= Index{1} || votes_alone ? Index{} : index;
 }
 
-// Tells `to` the index of a committed membership. `to` may run on an old copy of its disk, from when it was the only
-// voter. It then lacks that membership, and stops (is_old_copy). A member sends this to each new leader, and to all
-// voters before each request for pre-votes.
+// Sends `to` the index of a committed membership. This lets `to` detect that it runs on an old copy of its disk, from a
+// time when it was the only voter (is_old_copy). A member sends the index to each new leader, and to all voters before
+// each request for pre-votes.
 void Core::show_membership(NodeId to) {
   const Index index = membership_to_show(to);
   if (index != Index{}) send(to, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
 }
 
-// True if the message proves that this member, which believes that it is the only voter, runs on an old copy of its
-// disk. An only voter takes part in every election and every commit. So if the message shows one that it has missed,
-// its disk must be old. No leader can repair such a member, because it commits entries of its own as soon as it starts.
+// True if the message proves that this member runs on an old copy of its disk, from a time when it was the only voter.
+// A sole voter takes part in every election and commit, so an election or commit that it has missed is such a proof. No
+// leader can repair this member, because the member commits entries of its own as soon as it starts.
 bool Core::is_old_copy(const Message& message) const {
   if (!is_only_voter() || hard_.is_incomplete) return false;
   if (is_of_leader(message)) {

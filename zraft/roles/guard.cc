@@ -15,8 +15,8 @@ constexpr Right of_all_keys = right_of(Port::listen, "SessionWrites");
 
 using Way = net::Requester::Way;
 
-// Checks a request in which a front end (the server for HTTP or etcd's API) has batched the writes of several clients.
-// After a refusal, the front end sends each write or renewal alone, so that each client gets its own verdict.
+// Checks a request that batches the writes of several clients. Such requests come from a front end, the HTTP or etcd
+// server. If the batch is refused, the front end resends its items one by one, so each client gets its own verdict.
 Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, const net::RequestBody& request) {
   for (const auto& client : clients) {
     const Rights rights = rights_of(known, *client);
@@ -27,8 +27,8 @@ Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, c
   return {};
 }
 
-// Checks the request of one client. Returns the key prefixes to which the keys of the request's leases are restricted,
-// or none if there is no restriction (Verdict::lease_keys).
+// Checks the request of one client. If the request names leases, it may be allowed only on the condition that their
+// keys have certain prefixes (Verdict::lease_keys). Returns those prefixes, or none if there is no such condition.
 Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node::Principal& client,
                                                const net::RequestBody& request, const Result<KeyFinder>& keys) {
   const Result<> whole = check_access(rights, &client, request, keys);
@@ -51,7 +51,7 @@ Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node:
 
 }  // namespace
 
-// The group `_roles` stores the roles. A node that has left this group learns of role changes too late. So it treats
+// A node that has left `_roles`, the group that stores the roles, learns of role changes too late. Such a node treats
 // the roles as unknown for the clients of its HTTP and etcd ports.
 Rights rights_of(const KnownRoles& known, const net::Requester& client) {
   if (known.has_left && client.way == Way::front_end) return {.kind = Rights::Kind::unknown};
@@ -88,14 +88,14 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
     if (!lease_keys) return refuse(caller, lease_keys.error(), now);
     verdict.lease_keys = std::move(*lease_keys);
     is_of_front_end ? open_sessions_to_admin(rights, request) : sign(rights, &client->certificate, request);
-    // While the roles are unknown, the client may no longer be an admin. So its claim that the whole group is being
-    // destroyed (`ends_group`) is ignored. The roles then stay in force until every member of the group `_roles`, which
-    // stores them, has been destroyed.
+    // Kind::repairs means that the current roles are unknown, so the client might have lost its admin role. Ignore its
+    // claim that the whole group is being destroyed (`ends_group`). The roles then stay in force until every member of
+    // `_roles`, the group that stores them, has been destroyed.
     auto* const destruction = std::get_if<net::DestroyPeer>(&request);
     if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
   }
-  // This node's HTTP or etcd server is about to forward the request to another node. That node will run
-  // check_effect_on_roles(), so it is skipped here.
+  // Skip check_effect_on_roles() if this node's HTTP or etcd server is about to forward the request. The node that
+  // receives the request runs the check.
   if (is_of_front_end && caller.sender() == nullptr && group_of(request) != roles_group) return verdict;
   const Result<> harmless = check_effect_on_roles(known, client == nullptr ? nullptr : &client->certificate, request);
   if (!harmless) return fail(harmless);

@@ -58,8 +58,8 @@ class Caller {
 
 // The guard's decision that a request is allowed.
 struct Verdict {
-  // If not empty, the request is allowed only if the keys attached to its leases have these prefixes. Only the store
-  // knows those keys, so the prefixes must reach the store as kv::Caller::lease_keys.
+  // If not empty, each key attached to a lease that the request names must have one of these prefixes. Only the store
+  // knows the attached keys, so pass the prefixes to the store as kv::Caller::lease_keys.
   std::vector<kv::KeyPrefix> lease_keys = {};
   // The roles on which the decision was based; null if it did not depend on roles.
   std::shared_ptr<const KnownRoles> roles = {};
@@ -96,18 +96,16 @@ class Guard {
 
   // --- for front ends ---
 
-  // Refuses a request that admit() would refuse now. While this node starts or forms its first group, the roles are
-  // unknown, and admit() returns `loading`. That error is not returned here, because the request can wait for the
-  // roles.
+  // Refuses a request that admit() would refuse now. The exception is the error `loading` while this node starts or
+  // forms its first group: the roles are not known yet, and the request can wait for them.
   [[nodiscard]] Result<> refuse_early(const net::Requesters& clients, net::RequestBody request, Instant now);
   // True while all reads and writes outside of the group `_roles` are allowed, and none of them is logged.
   [[nodiscard]] bool is_open() const { return is_open_; }
   // True if the client may write every key of the group, so that its requests can be batched with those of others.
   [[nodiscard]] bool may_write_all(const net::Requester& client, const std::string& group) const;
-  // Decides whether the client may use an HTTP route or a gRPC call; see roles::check_right(). A route that needs only
-  // rights for keys passes here, because admit() checks its request later. Calls `then` at once, unless the host has
-  // just started and is still polling the other nodes for the roles. Requires: the guard outlives the tasks of the
-  // loop.
+  // Decides whether the client may use an HTTP route or a gRPC call; see roles::check_right(). Rights for keys are not
+  // checked here, but later by admit(). Calls `then` at once, unless the node has just started and is still polling the
+  // other nodes for the roles. Requires: the guard outlives the tasks of the loop.
   void admit_route(node::Loop& loop, std::shared_ptr<const net::Requester> client, const Right& right,
                    std::string group, MoveOnlyFunction<void(const Result<>&)> then);
 

@@ -15,21 +15,20 @@
 
 namespace zraft::roles {
 
-// The zraft role that a request needs. The values up to `write_part` are checked when the request reaches the group,
-// together with its keys. The later values do not depend on the request's content, so the port checks them before the
-// handler runs.
+// The zraft role that a request needs. The values up to `write_part` depend on the request's content, such as its keys,
+// and are checked when the request reaches the group. The port checks the later values, before the handler runs.
 enum class Need : std::uint8_t {
   nothing,
   read_keys,
-  // `write` for the keys that the request changes and for the keys attached to each lease that it names, and `read` for
-  // the keys in its conditions.
+  // The role `write` for the keys that the request changes, and for the keys attached to each lease that the request
+  // names. The role `read` for the keys in the request's conditions.
   write_keys,
   write_part,  // `write` for at least some keys of the group; allows only the client's own sessions
   read_group,
   write_group,
   read_all,  // `read` for all groups
-  // `admin`, for a request about this node's own member of a group. Unlike Need::admin, it works even while the group
-  // `_roles`, which stores the roles, has no leader.
+  // The role `admin`, for a request about this node's own member of a group. Unlike with Need::admin, the request is
+  // allowed even while `_roles`, the group that stores the roles, has no leader.
   repair,
   admin,
 };

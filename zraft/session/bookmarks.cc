@@ -19,15 +19,15 @@ namespace {
 constexpr BytesView bookmark_magic = "zraftbmk";
 constexpr std::uint16_t bookmark_format = 1;
 constexpr std::uint16_t format_with_journal = 2;
-// With each commit, the state machine stores a bookmark, which contains the sessions. Storing them again each time gets
-// expensive, so they move to a journal file once both of these hold:
-// - They take at least `small_sessions_bytes`.
-// - The bookmarks since the last move have stored `repeated_bytes_max` of session data in total. Storing that much
-//   costs about the same as the sync that a write to the journal needs.
+// Each commit stores the sessions again, as part of the state machine's bookmark. That gets expensive, so the sessions
+// move to a journal file when both of these hold:
+// - The sessions take at least `small_sessions_bytes`.
+// - Since the last move, commits have stored `repeated_bytes_max` of session data in total. Storing that much costs
+//   about as much as the sync after a write to the journal.
 constexpr std::size_t small_sessions_bytes = std::size_t{16} << 10;
 constexpr std::uint64_t repeated_bytes_max = std::uint64_t{256} << 10;
-// The journal alternates between two files. It starts over in the other file when it has outgrown both
-// `small_journal_bytes` and `tables_in_journal` times the size of the session table.
+// The journal alternates between two files. It starts over in the other file when it reaches the larger of two sizes:
+// `small_journal_bytes`, and `tables_in_journal` times the size of the session table.
 constexpr std::uint64_t small_journal_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t tables_in_journal = 4;
 
@@ -129,16 +129,15 @@ Result<> Bookmarks::load_journal(Bookmark& bookmark) {
   return {};
 }
 
-// Called after a commit. The state machine stores the sessions with each commit, in a bookmark. Once that has become
-// too expensive, this moves them to the journal file. A failed write to the journal is no error: the next bookmarks
-// just stay large.
+// Moves the sessions from the state machine's bookmark to the journal file, if storing them with each commit has become
+// too expensive. Called after a commit. A failed write to the journal is no error: the bookmarks just stay large.
 Result<> Bookmarks::write_journal_if_due(raft::Index index, SessionTable& table, BytesView sessions) {
   const bool is_due = sessions.size() >= small_sessions_bytes && repeated_bytes_ >= repeated_bytes_max;
   repeated_bytes_ = is_due ? 0 : repeated_bytes_ + sessions.size();
   if (!is_due || table.version() < versions::v12 || place_.journal.write == nullptr) return {};
   const bool goes_on = journal_ && journal_->size < std::max(small_journal_bytes, table.memory() * tables_in_journal);
-  // The journal is about to start over in its other file, unless `goes_on`. Sync the state machine first. Otherwise a
-  // crash could bring back an old commit whose bookmark refers to the overwritten file.
+  // Sync the state machine before the journal starts over in its other file. Otherwise a crash could bring back an old
+  // commit whose bookmark refers to the overwritten file.
   if (Result<> synced = goes_on ? Result<>() : sync(); !synced) return synced;
   const JournalEnd other{.file = static_cast<std::uint8_t>(journal_ ? 1 - journal_->file : 0), .index = {}};
   const Result<JournalEnd> end = goes_on ? append_to_journal(place_.journal, *journal_, sessions, index)

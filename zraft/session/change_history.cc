@@ -12,14 +12,14 @@
 namespace zraft::session {
 namespace {
 
-// The size that is counted for each entry and for each change, in addition to keys and events. It is the memory that
-// they need when they are reported to a watch; inside the history they may need less.
+// The bytes counted for each entry and for each change, in addition to keys and events. These sizes are the memory
+// needed to report them to a watch. Inside the history they may take less.
 constexpr std::size_t entry_overhead = 48;
 constexpr std::size_t change_overhead = 64;
-// The changes of an entry are copied into a block that several entries share if their counted_size() is at most this.
+// The largest counted_size() of an entry whose changes are copied into a block shared with other entries.
 constexpr std::size_t packed_max = std::size_t{1} << 10;
 constexpr std::size_t block_max = std::size_t{8} << 10;
-// The history drops a whole block at a time. So blocks are small enough for a full history to have at least this many.
+// A full history has at least this many blocks. This keeps blocks small, because a whole block is dropped at a time.
 constexpr std::size_t blocks_min = 32;
 
 }  // namespace
@@ -61,8 +61,8 @@ void ChangeHistory::count(std::size_t size) {
   }
 }
 
-// Appends the changes of a small entry to the last block, or to a new one. A new block is allocated at its full size
-// only if the previous block has filled up, because a node may have many groups with few changes.
+// Appends the changes of a small entry to the last block, or to a new block. A new block reserves its full size only if
+// the previous block has filled up. This saves memory on a node that has many groups with few changes.
 void ChangeHistory::pack(raft::Index index, const std::vector<node::Change>& changes, std::size_t size) {
   const std::size_t block_size = std::min(block_max, bytes_max_ / blocks_min);
   if (blocks_.empty() || blocks_.back().large != nullptr) {

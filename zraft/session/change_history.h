@@ -45,8 +45,8 @@ class ChangeHistory {
   // Forgets everything. The next changes are those after `index`.
   void begin_after(raft::Index index);
 
-  // Calls `show` for the entries after `after`, until it returns false. Changes of unwanted keys may be left out, and
-  // so may entries that have only such changes.
+  // Calls `show` for each entry after the index `after`, until `show` returns false. May skip the changes whose keys
+  // `is_wanted` rejects, and the entries that have only such changes.
   void read(raft::Index after, const std::function<bool(BytesView key)>& is_wanted,
             const std::function<bool(const Changed&)>& show) const;
 

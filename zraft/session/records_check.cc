@@ -32,9 +32,9 @@ Replies replies_of(const SessionTable& table) {
   return replies;
 }
 
-// `certain` lists the writes whose replies the session table must hold. Adds the write in `record` to it if that write
-// is the oldest unacknowledged one of its session. A later write is not certain: it may have been refused because the
-// unacknowledged results before it were too large.
+// Adds the write in `record` to `certain` if it is the oldest unacknowledged write of its session. `certain` lists the
+// writes whose replies the session table must hold. A later write may have no reply there, because a write is refused
+// if the session's unacknowledged results are too large.
 void add_if_oldest(const raft::Record& record, Replies& certain) {
   if (record.type() != raft::EntryType::session) return;
   const auto entry = decode_entry(split(record.payload()).entry);

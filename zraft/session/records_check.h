@@ -17,14 +17,14 @@ namespace zraft::session {
 struct RecordsCheck {
   // Describes how the state machine has broken its contract; nullopt if it has stored the sessions correctly.
   std::optional<std::string> breach = {};
-  // The session table rebuilt from the snapshot and the log, to use instead of the stored one. Set only if the state
-  // machine has stored no sessions at all, and the rebuilt table is complete. It is incomplete if it must hold the
-  // result of a command applied after the snapshot.
+  // A replacement for the stored session table, rebuilt from the snapshot and the log. Set only if the state machine
+  // has stored no sessions at all. Not set if the table needs the result of a command applied after the snapshot,
+  // because such results cannot be rebuilt.
   std::optional<SessionTable> instead = {};
 };
 
 // Checks `stored`, the session table that the machine has loaded. `snapshot` is null if the log begins at index 1.
-// `entries` are the entries after the snapshot that the machine has applied. Errors: those of the snapshot.
+// `entries` are the entries that the machine has applied since the snapshot. Errors: those of the snapshot.
 [[nodiscard]] Result<RecordsCheck> check_records(const SessionTable& stored, bool is_on_disk,
                                                  node::SnapshotReader* snapshot, std::span<const raft::Record> entries);
 

@@ -71,8 +71,8 @@ class Replay {
     return {};
   }
 
-  // Skips the entries that the machine already has. If no restore has replaced its state, a machine with its own
-  // storage may have kept some entries from an earlier run.
+  // Skips the entries that the machine already has. A machine with its own storage may have kept entries from an
+  // earlier run, unless a restore has replaced its state.
   void skip_stored_entries() { held_ = machine_.durable(); }
 
  private:

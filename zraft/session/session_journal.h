@@ -37,8 +37,8 @@ struct JournalEnd {
 // Rebuilds the session table from the journal up to `end`. Errors: corrupt (also if the file is missing or unreadable),
 // unsupported, busy.
 [[nodiscard]] Result<SessionTable> read_journal(const JournalFiles& files, const JournalEnd& end);
-// Appends `piece`, an encoded session table or its changes, which brings the journal up to the log index `index`.
-// Returns the new end of the journal.
+// Appends `piece`, which encodes a whole session table or the changes to one. The journal then covers the log up to
+// `index`. Returns the new end of the journal.
 [[nodiscard]] Result<JournalEnd> append_to_journal(const JournalFiles& files, JournalEnd end, BytesView piece,
                                                    raft::Index index);
 

@@ -25,10 +25,9 @@ constexpr const char* journals_directory = "sessions";
 [[nodiscard]] Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
                                           std::uint64_t offset, BytesView bytes);
 
-// Like write_journal_file(), but also updates the journal's note. The note is the file `journal` beside the member's
-// snapshots, and holds the size and checksum of a prefix of the journal. After a crash, that prefix may omit the last
-// writes. A recovery checks the journal against the note. It cannot use the exact size, because only the state machine
-// stores that, in its bookmark.
+// Like write_journal_file(), but also updates the note, a file named `journal` beside the member's snapshots. The note
+// holds the size and checksum of a prefix of the journal; after a crash, that prefix may omit the last writes. A
+// recovery checks the journal against the note, because only the state machine's bookmark has the journal's exact size.
 // Layout of the note: u8 file, u64 size, u32 checksum of that many bytes, u32 checksum of the note.
 [[nodiscard]] Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log,
                                            std::uint8_t file, std::uint64_t offset, BytesView bytes);

@@ -13,7 +13,7 @@
 
 namespace zraft::snapshots {
 
-// The parent of the directories in which state machines keep their state on disk, each named after its member's log id.
+// The directory in which state machines store their files. Each member has a subdirectory, named after its log id.
 constexpr const char* machines_directory = "machines";
 [[nodiscard]] std::string machine_directory_of(raft::GroupId log);
 
@@ -23,8 +23,8 @@ enum class MachineMark : std::uint8_t {
   restoring,  // a restore has begun, and may have replaced a part of the state
 };
 
-// True if `name` is that of the file with the MachineMark, of the file with the session journal's checksum
-// (write_noted_journal()), or of a temporary file for one of them.
+// True if `name` is the file that holds the MachineMark, the file that holds the session journal's checksum
+// (write_noted_journal()), or a temporary file for either.
 [[nodiscard]] bool is_name_of_mark(const std::string& name);
 
 // `files` is the file system that holds the snapshots. A damaged mark counts as `restoring`. Errors: io.

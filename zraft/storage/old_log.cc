@@ -17,9 +17,9 @@ namespace {
 constexpr std::uint64_t passed_at_once = std::uint64_t{32} << 20;
 // A new Stretch begins after about this many bytes of a segment, which limits the scan to find one entry.
 constexpr std::uint64_t stretch_bytes = std::uint64_t{256} << 10;
-// A lagging member gets a snapshot instead of old entries if finding them would scan more than this many bytes of log
-// per byte of state. The factor is above 1 because scanning a byte costs less than sending and restoring one. The
-// scanned bytes include the entries of other groups.
+// The most bytes of log to scan for old entries, per byte of state. Beyond that, a lagging member gets a snapshot. The
+// factor is above 1 because scanning a byte costs less than sending and restoring one. The scanned bytes include the
+// entries of other groups.
 constexpr std::uint64_t passed_for_state_byte = 4;
 
 std::unexpected<Error> entries_are_gone() { return fail(Code::not_found, "the log on the disk does not reach back"); }
@@ -59,8 +59,8 @@ Result<std::optional<OldLog::Found>> OldLog::read_some(const Wanted& wanted) {
 
 // --- files ---
 
-// Opens a segment. An old segment may have been renamed to a spare file that awaits reuse, so both names are tried. The
-// spare name comes second, because the rename can happen at any time but is never undone.
+// Opens a segment. An old segment may at any time be renamed to a spare file that awaits reuse. So the segment's name
+// is tried first, and then the spare name. The opposite order would miss a file that is renamed between the two tries.
 Result<> OldLog::open(std::uint64_t segment) {
   if (file_ != nullptr && file_number_ == segment) return {};
   const std::string spare = join(source_.directory, spare_name(segment));
@@ -95,9 +95,9 @@ Result<std::optional<OldLog::Batch>> OldLog::batch_at(Cursor& cursor) {
   return Batch{.place = place, .size = header->extent(), .items = std::move(*items)};
 }
 
-// Reads the batch at the cursor or, at the end of a segment, the first batch of the next segment. A damaged batch looks
-// like the end of a segment. But each batch holds the checksum of the previous one, so after damage the next segment's
-// first batch does not match.
+// Reads the batch at the cursor. If there is no valid batch, assumes that the segment has ended, and reads the first
+// batch of the next segment. If the cause was damage instead, that read fails, because each batch holds the checksum of
+// the previous batch.
 Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
   const std::uint64_t segment = cursor.place.segment;
   auto batch = batch_at(cursor);
@@ -112,9 +112,9 @@ Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
 
 // --- the first pass ---
 
-// Finds the segment from which to scan for the wanted entries. Each segment records the group's last index at its
-// start, and all later entries are in that segment or a newer one. So the scan begins at the newest segment whose
-// recorded index is below `wanted.bound`.
+// Finds the segment at which the scan begins. Each segment starts with a record of the group's last index so far, and
+// later entries are in that segment or a newer one. So the scan begins at the newest segment whose recorded index is
+// below `wanted.bound`.
 Result<> OldLog::begin(const Wanted& wanted) {
   const auto names = files_.list(source_.directory);
   if (!names) return fail(names);
@@ -153,8 +153,8 @@ void OldLog::begin_after(raft::Position base) {
   ready_.clear();
 }
 
-// Continues the first of the two scans of the log, which only notes the terms and file offsets of the entries. Returns
-// true when it has reached `wanted.base`, or false after `passed_at_once` bytes.
+// Scans more of the log, and notes only the terms and file offsets of the entries. Returns true when the scan has
+// reached `wanted.base`, or false after `passed_at_once` bytes.
 Result<bool> OldLog::pass_on_to(const Wanted& wanted) {
   for (std::uint64_t bytes = 0; term_at(wanted.base.index) != wanted.base.term;) {
     if (bytes >= passed_at_once) return false;
@@ -222,9 +222,9 @@ std::optional<raft::Term> OldLog::term_at(raft::Index index) const {
   return stretch == nullptr ? std::nullopt : std::optional(stretch->first.term);
 }
 
-// Returns the last index whose entry exceeds neither the index nor the term of `bound`. If all scanned entries have
-// higher terms, returns first_known(). The lagging member then rejects the entries after that index, and the leader
-// reads again with an earlier bound.
+// Returns the index of the last entry whose index and term are both at most those of `bound`. Returns first_known() if
+// all scanned entries have higher terms. In that case the lagging member rejects the append, and the leader reads again
+// with an earlier bound.
 raft::Index OldLog::last_within(raft::Position bound) const {
   raft::Index index = bound.index;
   for (const Stretch* at = stretch_of(index); at != nullptr && bound.term < at->first.term; at = stretch_of(index)) {
@@ -239,9 +239,8 @@ raft::Index OldLog::last_within(raft::Position bound) const {
 // and it is not after `verified_`.
 Result<> OldLog::take_more(raft::Index wanted) {
   if (!ready_.empty() && ready_.front().index() == wanted) return {};
-  // Seek to the part of the log that holds `wanted`, unless this read continues exactly where the last one ended. A
-  // read that ended at `verified_` may have left the cursor beyond later entries. It has set `next_` to 0, so that this
-  // read seeks.
+  // Seek to `wanted`, unless this read continues exactly where the last one ended. A read that ends at `verified_` may
+  // skip the later entries of its batch, so it sets `next_` to 0 to force this seek.
   if (!ready_.empty() || next_ != wanted) taken_ = {.place = stretch_of(wanted)->place, .chain = std::nullopt};
   ready_.clear();
   next_ = wanted;
@@ -253,7 +252,7 @@ Result<> OldLog::take_more(raft::Index wanted) {
       if (entries == nullptr) continue;
       for (const raft::Record& record : entries->records) {
         if (next_ < record.index() || record.last().index < next_ || term_at(next_) != record.term()) continue;
-        // Take only the record's entries that are committed in its term. A later leader may have replaced the others.
+        // Take only the committed entries of the record. A later leader may have replaced the record's last entries.
         const raft::Index last = last_within({record.term(), std::min(record.last().index, verified_)});
         // alone() gives the entries their own buffer, so that a small entry does not keep a large batch in memory.
         ready_.push_back(record.part(next_, last).alone());

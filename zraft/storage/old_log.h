@@ -90,12 +90,12 @@ class OldLog final : public node::OldLogReader {
   std::uint64_t file_number_ = 0;
 
   std::optional<raft::Index> begun_for_;
-  // The log is scanned twice. This is the position of the first pass, which notes only the entries' terms and offsets.
+  // The position of the first of two passes over the log. The first pass notes only the entries' terms and offsets.
   Cursor passed_;
   std::optional<raft::Position> before_;  // the entry before `first_`, if it is known
   raft::Index first_;
   raft::Index last_;
-  raft::Index verified_;  // the entries that the first pass has scanned are known to be committed up to here
+  raft::Index verified_;  // the last scanned entry that is known to be committed
   std::vector<Stretch> stretches_;
   std::uint64_t bytes_ = 0;  // total size of the entries that the first pass has scanned
 

@@ -141,7 +141,7 @@ Result<> Referee::feed(const raft::Record& record) {
 }
 
 // Runs each query on `reference_`, the state machine with which all members are compared, and records the answers. A
-// failed query fails the test. It shows nothing of the state, so members that fail in the same way prove nothing.
+// failed query fails the test, because comparing errors would prove nothing about the members' states.
 void Referee::ask_reference() {
   for (const Bytes& query : simulation_.queries) {
     const auto answer = node::guarded([&] { return reference_->query(query); });

@@ -32,15 +32,15 @@ constexpr const char* simulated_name = "simulated";
 
 class Referee final : public sim::Machines {
  public:
-  // `directory`: the place for the files of the reference, the instance of the state machine with which all members are
-  // compared. Requires: the arguments, except `directory`, outlive this object.
+  // `directory` holds the files of the reference state machine, with which all members are compared. Requires: the
+  // arguments, except `directory`, outlive this object.
   Referee(sim::World& world, const Simulation& simulation, const std::string& directory, Counts& counts);
 
   [[nodiscard]] host::Backends backends_of(sim::SimHost& host) override;
   void on_log_line(sim::SimHost& host, std::string_view text) override;
   // Applies newly committed entries to `reference_`, the state machine with which all members are compared. Then
-  // queries each member on `host` that has applied more entries. Call it after each event of the host, after
-  // SimHost::look().
+  // queries each member on `host` whose applied index has changed since the last call. Call this function after each
+  // event of the host, following SimHost::look().
   void look(sim::SimHost& host, sim::SimHost::RaftCheckers& checkers);
   // Called when a client has received the outcome of its command.
   void on_outcome(const Bytes& command, const client::Outcome& outcome);
@@ -57,8 +57,8 @@ class Referee final : public sim::Machines {
   void end_earlier_release() { is_earlier_over_ = true; }
   [[nodiscard]] bool runs_earlier_release(const sim::SimHost& host) const;
 
-  // Records a failure, unless one is recorded already. Ignores the failure of a host whose process has died, because
-  // all its calls fail then.
+  // Records a failure, unless one is recorded already. The overload with a host ignores the failure if the host's
+  // process has died, because all calls of a dead process fail.
   void report(const std::string& failure);
   void report(const sim::SimHost& host, const std::string& failure);
   [[nodiscard]] const std::optional<std::string>& failure() const { return failure_; }

@@ -198,8 +198,8 @@ class Run {
     return drawn.value_or("");
   }
 
-  // Sometimes lets each member that believes it is the leader propose a Simulation::leader_command after a random
-  // delay. By then, its term may be over.
+  // Now and then, schedules a Simulation::leader_command at each member that believes it is the leader. The member
+  // proposes the command after a random delay, when its term may already be over.
   void let_leaders_decide() {
     if (simulation_.leader_command == nullptr || supply_.left == 0 || awaits_update() || !random_.chance(100'000))
       return;
@@ -357,8 +357,8 @@ class Run {
 
   bool restart_all() {
     for (const auto& host : hosts_) {
-      // Counts each start of this host's process (`run`) as one crash. The earlier processes have all crashed, and the
-      // current one is about to.
+      // `run` is the number of times that this host's process has started. It equals the number of crashes, because all
+      // earlier processes have crashed, and the current one is about to.
       counts_.crashes += host->process().run;
       ++counts_.power_failures;
       host->end(sim::Ending::power_lost);

@@ -61,16 +61,16 @@ struct Simulation {
   std::function<void(std::string_view line)> trace = {};  // gets each fault, log line and command; may be null
 
   std::uint32_t program_version = 0;  // see Options::program_version; the group is upgraded to it
-  // If set, tests a rolling update. While faults are injected, the members switch one by one from the earlier release
-  // to the present one. The reference always runs the present release. Both releases must give the same results and
-  // answers, and read each other's snapshots. Afterwards the group is upgraded, and gets commands from `command`.
+  // If set, tests a rolling update: while faults are injected, the members switch one by one from the earlier release
+  // to the present one. Both releases must give the same results and answers, and read each other's snapshots. Members
+  // are always compared with the present release. Afterwards the group is upgraded, and gets commands from `command`.
   std::optional<EarlierProgram> earlier = {};
-  // Returns the context with which your program would propose this command (Command::context), or null. The reference
-  // gets the context, so the simulation detects a context that changes the command's result. The function may be null.
+  // Returns the context with which your program would propose this command (Command::context), or null. The simulator
+  // applies the command with and without the context, to detect a context that changes the result. May be unset.
   std::function<std::shared_ptr<void>(BytesView command)> context = {};
-  // Generates a command that only a leader proposes, as with LocalMember::propose_in_term(). The proposing member acts
-  // on a view that may be outdated, and also gets the command's `context`. These commands are sent in addition to the
-  // number in `commands`. May be null.
+  // Generates a command that only a leader proposes, as with LocalMember::propose_in_term(). The proposing member may
+  // no longer be the leader, and attaches the result of `context` to the command. These commands do not count towards
+  // `commands`. May be null.
   std::function<Bytes(Random& random)> leader_command = {};
 };
 

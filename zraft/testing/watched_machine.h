@@ -11,8 +11,8 @@
 
 namespace zraft::testing {
 
-// Observes the calls to one instance of a state machine. The other calls of a state machine need no hook here, because
-// their errors stop the member, and the host reports that.
+// Observes some of the calls to one instance of a state machine. The calls without a hook here need none, because their
+// errors stop the member, and the host reports that.
 class Witness {
  public:
   virtual ~Witness() = default;
@@ -21,8 +21,8 @@ class Witness {
   // Called before each commit() that follows applied commands. Returns true if it has simulated a crash of the process;
   // the commit is then skipped.
   [[nodiscard]] virtual bool crashes() { return false; }
-  // Called with the result of a snapshot. `is_late` is true if further commands were applied after snapshot() returned
-  // the task that writes the snapshot, and before that task ended.
+  // Called with the result of a snapshot. `is_late` is true if commands were applied between the call of snapshot() and
+  // the end of the task that writes the snapshot.
   virtual void on_snapshot(const Result<>& /*written*/, bool /*is_late*/) {}
   virtual void on_restore(const Result<>& /*restored*/) {}
 };

@@ -86,8 +86,8 @@ Result<> check_name(SSL_CTX* context, const std::string& file, const std::string
                                      "; use a certificate with the DNS name " + name);
 }
 
-// True if the certificates in the file `tls_ca` can verify some other process. That is false if the file has only this
-// process's own certificate, and this certificate is neither a CA nor self-signed.
+// True if the file `tls_ca` can verify the certificate of some other process. False if the file has only this process's
+// own certificate, and that certificate is neither a CA nor self-signed.
 bool can_verify(SSL_CTX* context) {
   return std::ranges::any_of(certificates_of_ca(context), [own = SSL_CTX_get0_certificate(context)](X509* one) {
     return X509_check_ca(one) != 0 || X509_self_signed(one, 0) == 1 || X509_cmp(one, own) != 0;
@@ -145,7 +145,7 @@ Result<Owned<SSL_CTX>> new_context(const TlsRules& rules) {
   if (raw == nullptr) return fail(Code::io, "cannot start TLS: OpenSSL has no memory");
   if (const Result<> known = set_versions_and_ciphers(raw, rules); !known) return fail(known);
   SSL_CTX_set_verify(raw, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, apply_filter);
-  // Each certificate in tls_ca is trusted, also that of an intermediate CA without its root.
+  // Trust every certificate in tls_ca, even an intermediate CA whose root is not there.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
   SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);  // frees the buffers of idle connections
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
