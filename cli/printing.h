@@ -23,7 +23,8 @@ void print_problem(std::string_view text);
 [[nodiscard]] bool is_ignored(int signal);
 
 // Makes SIGINT, SIGTERM and SIGHUP end this process with `status`, or with 128 plus the signal if `status` is -1. This
-// also works for PID 1 in a container, which ignores signals that have no handler.
+// also works for PID 1 in a container, which ignores signals that have no handler. A signal for which is_ignored() is
+// true stays ignored.
 void end_at_signals(int status);
 
 }  // namespace zraft::cli

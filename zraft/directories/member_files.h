@@ -39,7 +39,7 @@ struct KnownLogs {
   std::vector<raft::GroupId> ended;
 };
 
-// Removes staged snapshots, the unfinished snapshots of removed members, and all files of members that were destroyed
+// Removes staged snapshots, the unfinished snapshots of removed members, and the files of members that were destroyed
 // or never fully created. Returns log lines about files that it could not remove, and about files of unknown owners,
 // which it keeps.
 // Requires: no member is being created.

@@ -33,8 +33,8 @@ class GroupClient {
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but the write outlives the client's call if it may already have reached the log. It is then retried
-  // as in write_patiently(), so that `then` learns the outcome. Otherwise the end of the call cancels the write. New
-  // writes are refused while GroupOptions::patient_bytes is used up.
+  // as in write_patiently(), so that `then` learns the outcome. Otherwise the end of the call cancels the write. This
+  // function refuses the write while GroupOptions::patient_bytes is used up.
   void write_patiently_once_sent(const Answers& caller, const kv::RevisionCommand& command,
                                  Then<kv::RevisionOutcome> then);
   // Writes a command without waiting behind this node's other writes, by bypassing their exactly-once session.

@@ -80,8 +80,8 @@ void MemberReads::ask_local(Question&& query, Instant deadline, Then<kv::Revisio
   ask_member_or(&MemberReads::forward_local, std::move(query), deadline, std::move(then));
 }
 
-// If the leader's revision is newer than highest_revision(), waits briefly for this node's member to apply it. If the
-// member still lags after that, the answer reports highest_revision() in place of the leader's revision.
+// If the leader's revision is newer than highest_revision(), waits briefly for this node's member to apply it. After
+// that wait, the answer reports highest_revision() in place of the leader's revision, even if the member still lags.
 void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {

@@ -24,6 +24,7 @@ namespace zraft::host {
 //   - For a member that knows a leader, the address in PeerStatus::peer is replaced by the address that was queried. A
 //     member that runs from a copied data directory would otherwise report the original's address.
 //   - `asker` is the hello of this node, if given. An address that leads back to this node goes into Survey::own_at.
+//     The statuses in the answer from that address are dropped.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
