@@ -147,9 +147,9 @@ class LocalMember {
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
 
   // Forms the group with the other nodes, or joins it, even after a lost disk. Call it at every start. The group's name
-  // may be left empty. The request ends when the group has a leader and this node has its member. It also waits until a
-  // new member has become a voter, unless that member needs a snapshot. If the group does not list this node,
-  // NewGroup::if_unlisted decides what happens. After a timeout, the node keeps trying in the background.
+  // may be left empty. The request ends when the group has a leader and, if the group lists this node, its member here
+  // exists. It also waits until a new member has become a voter, unless that member needs a snapshot. If the group does
+  // not list this node, NewGroup::if_unlisted decides what happens. After a timeout, the node keeps trying.
   // Errors: those of Client::ensure_group(), and the failure of a member whose state machine cannot run. The timeout
   // gives not_found if an operator has removed or destroyed the member, or destroyed the group before this start.
   [[nodiscard]] Result<> ensure_group(client::NewGroup group, Duration timeout);

@@ -92,8 +92,8 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   pass_check(std::move(check), &Shard::await_leader, std::move(call), caller);
 }
 
-// Returns a check that waits for a leader, or null if the request should not wait. Requests stop waiting when the
-// member has had no leader for an election timeout. They are then refused at once, so that clients try another node.
+// Returns a check that waits briefly for a leader, or null if the request should not wait. Once the member has had no
+// leader for an election timeout, new requests are refused without waiting, so that clients try another node.
 MachineRules::Check Shard::wait_for_leader(Group* group) {
   if (group == nullptr || group->node().stopped()) return nullptr;
   const directories::PeerKey key{group->entry().group_id, group->entry().self};

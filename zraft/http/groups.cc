@@ -12,7 +12,7 @@
 namespace zraft::http {
 namespace {
 
-// The limit on open groups. At the limit, the least recently used idle group is closed before another one is opened.
+// With this many groups open, opening another closes the least recently used idle one. If none is idle, none is closed.
 constexpr std::size_t groups_max = 100;
 constexpr Duration left_check_interval = Duration::milliseconds(500);
 

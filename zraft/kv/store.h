@@ -69,8 +69,8 @@ class Store {
   // renew a lease, its time to live starts at `now`. That matches the client, which counts from the answer.
   virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;
   // Returns the commands that the leader should propose to end the leases that are overdue at `now`, one per lease. A
-  // CheckpointLeases for other leases may follow. Some overdue leases may be left for a later call. The call may also
-  // move StoreUsage::lease_due to a later time.
+  // command has no effect if its lease is renewed first. A CheckpointLeases for other leases may follow. Some overdue
+  // leases may be left for a later call. The call may also move StoreUsage::lease_due to a later time.
   //
   // `since` is the start of the leader's term, when every time to live restarted. Requires: `since` never decreases.
   [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;

@@ -45,8 +45,8 @@ struct EtcdRules {
   // If true, StoreSettings::chosen_quota works like etcd's quota (0: no limit). It then applies to a lower bound on the
   // size of an etcd database with the same data and history. `default_quota` separately limits the store's memory.
   bool quota = false;
-  // If true, a retention by age or by revisions never drops a revision earlier than etcd would. Also, with the
-  // retention `off` and a `chosen_quota` of 0, the store still compacts when its memory is full.
+  // If true, a retention by age or by revisions keeps each revision as long as etcd might, if there is room. Also, with
+  // the retention `off` and a `chosen_quota` of 0, the store still compacts when its memory is full.
   bool retention = false;
   static void list(auto& self, auto& fields) { fields(self.quota, self.retention); }
   friend bool operator==(const EtcdRules&, const EtcdRules&) = default;
