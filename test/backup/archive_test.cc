@@ -560,6 +560,28 @@ TEST(Archive, KeepsTheLastMomentsOfALostClusterAndLetsThoseOfADestroyedGroupExpi
   world.expect_exact(kept + one_second * 10);
 }
 
+// As after a drill, in which host 4 is restored from the archive, and its archiver continues that archive.
+TEST(Archive, OfTwoClustersPrunesNothingAndDoesNotGuessWhichIsMeant) {
+  ArchiveWorld world;
+  world.settings.keep_for = one_second * 20;
+  world.start_archiver();
+  world.write(3, one_second);
+  const raft::Index early = world.ledger.rbegin()->first;
+  const raft::GroupId id = world.histories().front().newest().id;
+  ASSERT_TRUE(world.restore({.group = "kv"}, "kv"));
+  world.settings.hosts = {"n4:1"};
+  world.start_archiver(1);
+  world.write(50, one_second);
+  EXPECT_TRUE(world.has_logged("another cluster writes its group kv"));
+  EXPECT_GT(world.archiver(1)->report().failures, 0U);
+  world.stop_archiver();
+  world.run(one_second * 3);
+  world.stop_archiver(1);
+  EXPECT_EQ(world.restore(Newest{}).error_or(Error{}).code, Code::conflict);
+  EXPECT_EQ(world.restore({.group = "kv", .id = id}).value().content, world.content_at(world.ledger.rbegin()->first));
+  EXPECT_TRUE(world.restore({.group = "kv", .id = id, .moment = early}));
+}
+
 TEST(Archive, TellsARestoredGroupFromItsOriginalAlsoWithoutSnapshots) {
   for (const bool has_snapshots : {true, false}) {
     ArchiveWorld world(has_snapshots);
@@ -585,6 +607,7 @@ TEST(Archive, TellsARestoredGroupFromItsOriginalAlsoWithoutSnapshots) {
     ASSERT_TRUE(newest) << newest.error().text;
     EXPECT_EQ(newest->content, content);
     EXPECT_EQ(newest->notes.size(), 1U);
+    EXPECT_FALSE(world.has_logged("another cluster"));
     const auto again = world.restore(middle);
     EXPECT_EQ(again->content, world.content_at(index));
     EXPECT_GT(again->first, first->first + raft::indexes_skipped_min);

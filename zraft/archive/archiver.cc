@@ -265,6 +265,7 @@ void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
   std::erase_if(lost_fulls_, [this](const std::string& name) {
     return std::ranges::count(writer_.volume().fulls, name, &Full::name) == 0;
   });
+  bool has_rival = false;
   for (const Loss& loss : losses) {
     const auto backups = backups_.find(loss.full.id);
     if (backups == backups_.end() || !backups->second.newest || loss.full.is_before(*backups->second.newest)) continue;
@@ -280,10 +281,15 @@ void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
         backups->second.newest = loss.full;
         writer_.add(loss.full);
         continue;
+      case Loss::Kind::rival:
+        if (follower_.groups().contains(loss.rival)) continue;  // this cluster itself has both groups
+        has_rival = true;
+        log_failure("nothing is pruned", loss.text);
+        continue;
     }
     log_failure("a new full backup must make up for a loss", loss.text);
   }
-  if (settings_.keep_for == Duration{}) return end_pruning({});
+  if (settings_.keep_for == Duration{} || has_rival) return end_pruning({});
   auto plan = [&store = seams_.store, now = seams_.calendar(), keep_for = settings_.keep_for, notes = pruning_notes_] {
     return plan_pruning(store, now, keep_for, notes);
   };

@@ -98,6 +98,12 @@ struct Full {
   }
 };
 
+// Returns true if the group of `span` still ran after `full` was taken of another group. If both groups have the same
+// name, neither has replaced the other. They probably belong to two clusters that use the same archive.
+[[nodiscard]] inline bool ran_beside(const Span& span, const Full& full) {
+  return span.group_id != full.group_id && full.date + clock_error_max < span.until;
+}
+
 // Consecutive log entries of one group and one term, as a log object stores them.
 struct Piece {
   Span span;

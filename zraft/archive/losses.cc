@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -60,6 +61,25 @@ Result<> add_complete_spans(ObjectStore& store, const Volume& volume, Volume& al
   return {};
 }
 
+void find_rivals(const Volume& all, const std::vector<Full>& fulls, std::vector<Loss>& losses) {
+  const std::vector<Span> ends = all.ends_of_groups().spans;
+  std::multimap<std::string, const Span*> by_name;
+  for (const Span& span : ends) by_name.emplace(span.group, &span);
+  for (const Full& full : fulls) {
+    const auto own = std::ranges::lower_bound(ends, full.id, {}, &Span::id);
+    if (own == ends.end() || own->id != full.id) continue;
+    for (auto [other, end] = by_name.equal_range(own->group); other != end; ++other) {
+      if (!ran_beside(*other->second, full)) continue;
+      losses.push_back({.kind = Loss::Kind::rival,
+                        .full = full,
+                        .rival = other->second->id,
+                        .text = std::format("another cluster writes its group {} into this archive; give each cluster "
+                                            "an archive of its own",
+                                            own->group)});
+    }
+  }
+}
+
 }  // namespace
 
 Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
@@ -75,6 +95,7 @@ Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full
   const Result<> read =
       visit_volumes(store, *names, [&](const Volume& one) { return add_complete_spans(store, one, all); });
   if (!read) return fail(read);
+  find_rivals(all, fulls, losses);
   for (const Full& full : fulls) {
     const auto spans = std::ranges::equal_range(all.spans, full.id, {}, &Span::id);
     if (spans.empty() || spans.back().after <= full.index || full.index < spans.back().unbroken_after) continue;

@@ -12,13 +12,16 @@
 namespace zraft::archive {
 
 struct Loss {
-  enum class Kind : std::uint8_t { backup, entries, replaced };
-  // What is lost. `replaced` means that another archiver has pruned the backup in favour of a later one.
+  enum class Kind : std::uint8_t {
+    backup,    // `full` is lost
+    entries,   // entries after `full` are lost
+    replaced,  // another archiver has pruned the backup in favour of `full`, which is later
+    rival,     // nothing is lost yet, but the archive also gets another group with the name of the group of `full`
+  };
   Kind kind = {};
-  // For Kind::backup, the lost backup. For Kind::entries, the backup before the lost entries. For Kind::replaced, the
-  // later backup.
   Full full;
-  raft::Index last = {};  // index of the last lost entry
+  raft::Index last = {};     // index of the last lost entry
+  raft::GroupId rival = {};  // the Span::id of the other group with the same name
   std::string text = {};
 };
 

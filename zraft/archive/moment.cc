@@ -123,6 +123,13 @@ Result<Found> find_newest(const Catalog& catalog, const std::vector<History>& hi
                                              "Wait for the archiver, or choose a moment with --index or --at. {}",
                                              chain.span.group, chain.span.last.value, ranges_of(histories, wanted)));
   }
+  const auto has_backup = [](const Chain& one) { return !one.fulls.empty(); };
+  const Full& first = std::ranges::find_if(histories.back().chains, has_backup)->fulls.front();
+  if (std::ranges::any_of(histories, [&first](const History& one) { return ran_beside(one.newest(), first); })) {
+    return fail(Code::conflict, std::format("several groups {} ran at the same time, perhaps in different clusters; "
+                                            "choose one with --id. {}",
+                                            chain.span.group, ranges_of(histories, wanted)));
+  }
   Found found = found_in(chain, chain.fulls.size(), chain.span.last);
   if (!catalog.damage.empty())
     found.notes.push_back(catalog.damage.front().text + "; later objects have a newer state");
