@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Connecting to host names whose lookups and addresses are decided by the test.
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <future>
 
+#include "test/forbidden_call.h"
 #include "test/net_real/real_world.h"
 #include "zraft/net/tcp_acceptor.h"
 #include "zraft/net/tcp_dialer.h"
@@ -102,6 +104,20 @@ TEST_F(DialerTest, TheEndOfTheResolverDoesNotWaitForDns) {
   EXPECT_THROW(never.get(), std::future_error) << "the callback was destroyed";
   answered.set_value();
   over.get_future().wait();
+}
+
+TEST(TcpAcceptor, ListensOnAllAddressesAlsoIfTheKernelHasNoIpv6) {
+  const auto listen = [] {
+    const auto loop = EventLoop::open().value();
+    const auto take = [](int socket, const Endpoint&) { ::close(socket); };
+    const auto all = TcpAcceptor::listen(*loop, "[::]:0", Duration::seconds(1), take);
+    ASSERT_TRUE(all) << all.error().text;
+    EXPECT_TRUE((*all)->address().starts_with("0.0.0.0:"));
+    EXPECT_FALSE(TcpAcceptor::listen(*loop, "[::1]:0", Duration::seconds(1), take));
+  };
+  if (!zraft::test::run_with_forbidden_call(SYS_socket, listen, EAFNOSUPPORT, AF_INET6)) {
+    GTEST_SKIP() << "this system has no seccomp";
+  }
 }
 
 }  // namespace

@@ -109,7 +109,13 @@ Result<std::unique_ptr<TcpAcceptor>> TcpAcceptor::listen(EventLoop& loop, const 
   const auto found = resolve(*wanted);
   if (!found) return fail(Code::io, "cannot listen on " + address + ": " + found.error().text);
   auto listening = std::make_shared<Listening>(loop, pause, std::move(take), std::move(report));
-  if (const int error = listening->open(found->front()); error != 0) {
+  int error = listening->open(found->front());
+  // If the kernel has no IPv6, "all addresses" means those of IPv4.
+  if (error == EAFNOSUPPORT && wanted->host == "::") {
+    wanted->host = "0.0.0.0";
+    if (const auto ipv4 = resolve(*wanted)) error = listening->open(ipv4->front());
+  }
+  if (error != 0) {
     return fail(Code::io, "cannot listen on " + address + ": " + std::system_category().message(error) +
                               "; choose an address of this machine and a port that no other process uses");
   }
