@@ -3,9 +3,12 @@
 groups:
   - name: zraft-archive
     rules:
+      # Its target is down, or has vanished within the last day, or there is no archiver at all.
       - alert: ZraftArchiverDown
         expr: >-
           up == 0 and on (job, instance) last_over_time(zraft_archive_lag_seconds[7d])
+          or on (job) (group by (job) (last_over_time(zraft_archive_lag_seconds[1d]))
+          unless on (job) zraft_archive_lag_seconds)
           or absent(zraft_archive_lag_seconds)
         for: 1m
         labels: {severity: critical}

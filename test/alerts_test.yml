@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# For `promtool test rules`: alerts of deploy/alerts.yml, with histories that are too long or too rare on real nodes.
-rule_files: [../deploy/alerts.yml]
+# For `promtool test rules`: the alerts of deploy/, with histories that are too long or too rare on real nodes.
+rule_files: [../deploy/alerts.yml, ../deploy/archive_alerts.yml]
 evaluation_interval: 1m
 tests:
   - name: the node stops after one of its two groups was destroyed
@@ -58,3 +58,13 @@ tests:
       - expr: group by (member) (ALERTS{alertname="ZraftMemberSilent", alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{member="b"}', value: 1}]
+  - name: the pod of one cluster's archiver cannot start, while that of another cluster runs
+    interval: 1m
+    input_series:
+      - {series: 'zraft_archive_lag_seconds{job="prod", instance="a"}', values: 1x5 stale}
+      - {series: 'zraft_archive_lag_seconds{job="staging", instance="a"}', values: 1x5 stale}
+      - {series: 'zraft_archive_lag_seconds{job="staging", instance="b"}', values: _x5 1x30}
+    promql_expr_test:
+      - expr: group by (job) (ALERTS{alertname="ZraftArchiverDown", alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{job="prod"}', value: 1}]
