@@ -15,6 +15,8 @@ SYSTEMS ?=
 SPHINX = sphinx==9.2.0 myst-parser==5.2.1 furo==2025.12.19
 
 .DEFAULT_GOAL := help
+# The targets share one build directory.
+.NOTPARALLEL:
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
 .PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library test-platforms check-model
 .PHONY: test-package-upgrade test-systems test-extended

@@ -16,9 +16,12 @@ chroot "${root:-/}" sh -c 'apt-get -qq update &&
 
 # Each part has a directory of its own, so that CMake finds no library of conda-forge.
 add() {
-  [[ -d $root$place/$1/conda-meta ]] ||
-    micromamba create --quiet --yes --prefix "$root$place/$1" --relocate-prefix "$place/$1" --override-channels \
-      --channel conda-forge "${@:2}" >/dev/null
+  local prefix=$root$place/$1
+  [[ ! -e $prefix/is_complete ]] || return 0
+  rm -rf "$prefix"
+  micromamba create --quiet --yes --prefix "$prefix" --relocate-prefix "$place/$1" --override-channels \
+    --channel conda-forge "${@:2}" >/dev/null
+  touch "$prefix/is_complete"
 }
 add gcc "gxx_impl_linux-$([[ $(uname -m) == x86_64 ]] && echo 64 || uname -m)=16"
 add cmake cmake=4.4

@@ -13,8 +13,10 @@ command -v micromamba >/dev/null || { echo "newest_toolchain: install micromamba
 
 packages=(gcc gxx binutils sysroot_linux-64 cmake ninja pkg-config python openssl nlohmann_json liburing zstd rocksdb
   zlib brotli libprotobuf libnghttp2 libxcrypt yaml cli11 tomlplusplus gperftools gtest libsqlite asio libcurl)
-[[ -d $place/conda-meta ]] ||
+if [[ ! -e $place/is_complete ]]; then
   micromamba create --quiet --yes --prefix "$place" --override-channels --channel conda-forge "$@" "${packages[@]}"
+  touch "$place/is_complete"
+fi
 for package in "${packages[@]}"; do
   basename "$place/conda-meta/$package"-[0-9]*.json | sed 's/-[^-]*$//'
 done | xargs

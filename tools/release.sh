@@ -3,7 +3,8 @@
 #
 # Makes the files of a release in build/dist. Runs the named parts in order. CONTRIBUTING.md has the steps of a release.
 #
-#   tag        check that the commit has the tag of its version, and that the chart and the changelog have that version
+#   tag        check that the commit has the tag of its version, and that the chart and the changelog have that version;
+#              remove the files of earlier releases
 #   packages   the Debian packages, the archive and the wheel, for this machine's processor
 #   image      the image with those Debian packages, as a file for `docker load`; needs Docker
 #   manual     the site of the manual, and the Helm chart
@@ -20,7 +21,9 @@ part_tag() {
   [[ $'\n'$(git tag --points-at HEAD)$'\n' == *$'\n'"v$version"$'\n'* ]] ||
     refuse "CMakeLists.txt has the version $version, so the commit needs the tag v$version"
   grep -qx "## $version" CHANGELOG.md || refuse "CHANGELOG.md needs the heading '## $version'"
-  grep -qx "appVersion: $version" deploy/helm/zraft/Chart.yaml || refuse "Chart.yaml needs the version $version"
+  (($(grep -cxF -e "version: $version" -e "appVersion: $version" deploy/helm/zraft/Chart.yaml) == 2)) ||
+    refuse "Chart.yaml needs $version as its version and its appVersion"
+  find "$dist" -mindepth 1 -delete
 }
 
 part_packages() {
