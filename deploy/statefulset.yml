@@ -86,6 +86,7 @@ spec:
   replicas: 3
   # The first member is not ready before a second one runs.
   podManagementPolicy: Parallel
+  minReadySeconds: 30
   selector:
     matchLabels: {app: "etcd"}
   template:
@@ -136,6 +137,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - {name: DATA, value: "/var/lib/zraft/data/member/zraft"}
+            - {name: TMPDIR, value: /var/tmp}
           # A recent file `recover` asks for one recovery from a lost majority, which needs a stopped node. All other pods
           # must answer, because a silent one may have newer writes.
           command:
@@ -158,12 +160,12 @@ spec:
             - "--advertise_client_urls=http://$(POD).etcd.$(NAMESPACE).svc:2379"
             - "--cluster=etcd"
             - "--data=/var/lib/zraft/data/member/zraft"
-            - "--etcd_listen=http://0.0.0.0:2379"
-            - "--etcd_metrics_listen=http://0.0.0.0:2381"
+            - "--etcd_listen=http://[::]:2379"
+            - "--etcd_metrics_listen=http://[::]:2381"
             - "--initial_cluster=etcd-0=http://etcd-0.etcd.$(NAMESPACE).svc:2380,etcd-1=http://etcd-1.etcd.$(NAMESPACE).svc:2380,etcd-2=http://etcd-2.etcd.$(NAMESPACE).svc:2380"
             - "--initial_cluster_state=existing"
             - "--insecure=true"
-            - "--listen=0.0.0.0:2380"
+            - "--listen=[::]:2380"
             - "--max_log_size=2048M"
             - "--name=$(POD)"
             - "--ports_required=true"
@@ -192,6 +194,9 @@ spec:
               memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /var/lib/zraft}
+            - {name: temporary, mountPath: /var/tmp}
+      volumes:
+        - {name: temporary, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data

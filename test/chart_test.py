@@ -80,6 +80,11 @@ class Chart(unittest.TestCase):
             used = 3 * int(found["quota"].removesuffix("M")) + int(found["max_log_size"].removesuffix("M"))
             self.assertAlmostEqual(used / mebibytes, 0.9, delta=0.005, msg=size)
 
+    def test_each_namespace_has_another_cluster(self):
+        names = {settings(flags=["--namespace", name])["cluster"] for name in ("a", "b", "x" * 63, "x" * 62 + "y")}
+        self.assertEqual(len(names), 4)
+        self.assertLessEqual(max(map(len, names)), 64)
+
     def test_settings_override_those_of_the_chart_and_stay_text(self):
         given = 'settings={"quota": "1G", "max-log-count": 1000000, "ports_required": false, "x": "a\\"\\n: b"}'
         wanted = {"quota": "1G", "max_log_count": "1000000", "ports_required": "false", "x": 'a"\n: b'}

@@ -17,6 +17,10 @@ members: 3  # or 5
 createGroup: true
 jobTtlSeconds: 0  # deletes the Job this long after its end; 0: never
 
+# In an upgrade, each pod must be ready for this long before the next one restarts. DNS may give the old address of a
+# pod for as long as it caches names, and two restarted members cannot reach each other meanwhile.
+minReadySeconds: 30
+
 # An upgrade is refused if the restart of one more pod would stop the group. Its error names the number that allows it.
 allowOutageAtRevision: 0
 
@@ -52,11 +56,15 @@ tls:
 backup:
   enabled: true
   keepFor: 7d
-  # s3://BUCKET/PATH. Empty: a volume, which helps against a wrong write, but not against the loss of the site.
+  every: 24h  # a full backup
+  # s3://BUCKET/PATH, with a PATH that no other installation uses. Empty: a volume, which helps against a wrong write,
+  # but not against the loss of the site.
   bucket: ""
   secret: ""  # a Secret with the variables for the bucket, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL
+  # It holds a copy of the store for each `every` in keepFor and two more, and up to twice the writes of keepFor. All is
+  # compressed. If it is full, the archive falls behind, and an alert says so.
   volume:
-    size: 20Gi
+    size: 30Gi
     storageClass: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -31,7 +31,8 @@ RELEASED = "870c30aa"
 def commands_under(heading):
     """The blocks of commands in this section of the page."""
     section = PAGE.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    return [[line.strip() for line in block.splitlines()] for block in re.findall(r"(?m)(?:^    \S.*\n)+", section)]
+    blocks = re.findall(r"(?m)(?:^    .*\n)+", section)
+    return [re.findall(r"(?m)^    (\S.*(?:\n      .*)*)", block) for block in blocks]
 
 
 class Operator:
@@ -42,9 +43,11 @@ class Operator:
 
     def attempt(self, command):
         """Without a kubelet there is no `kubectl exec`, so that enters the namespaces of the pod."""
-        if found := re.fullmatch(r"kubectl exec (?:-i )?(\S+) -- (.*?)(?: <(\S+))?", command):
+        if found := re.fullmatch(r"kubectl exec (?:-i )?(\S+) -- (.*?)(?: <(\S+))?", command, re.DOTALL):
             with open(found[3] or os.devnull) as given:
                 return self.kubelet.pod(found[1]).run(*shlex.split(found[2]), stdin=given)
+        if command.startswith("helm install"):
+            command += " --set minReadySeconds=0"  # names are not cached here; plain() keeps the default
         return subprocess.run(command, shell=True, cwd=ROOT, env=self.environment, capture_output=True, text=True,
                               check=False)
 
@@ -62,7 +65,7 @@ class Operator:
 
     def expect_health(self, members=3):
         """Waits for the end of a rolling update, compares all keys at each member, and writes one more."""
-        self.run(f"kubectl rollout status statefulset/{self.name} --timeout={PATIENCE}s")
+        self.run(f"kubectl rollout status statefulset/{self.name} --timeout={3 * PATIENCE}s")
         wait.until("the group is healthy", lambda: self.inside("zraft health").returncode == 0, PATIENCE)
         for number in range(members):
             def read(number=number):
@@ -127,6 +130,8 @@ def check_certificates(operator):
     as_client = ["zraft", "--timeout=2", "--tls-cert=/etc/tls.crt", "--tls-key=/etc/tls.key", "get", "greeting"]
     assert pod.run(*as_client).returncode not in (0, 1), "a client is served on the port of the members"
     assert "zraft_has_leader" in pod.run("curl", "-s", "127.0.0.1:2381/metrics").stdout, "the alerts lack their metrics"
+    for name in ("zraft-1", "zraft-backup-0"):
+        operator.run(f"kubectl exec {name} -- curl --fail --globoff [::1]:2381/metrics")
 
 
 def check_disruptions(operator):
@@ -148,10 +153,22 @@ def check_scaling(operator):
     grow, shrink, enlarge = commands_under("Scale")
     operator.run(*grow)
     operator.expect_health(5)
-    operator.expect_refusal(shrink[-2], "is still a member")
+    operator.expect_refusal(shrink[-2], "may still be a member")
+    operator.kubelet.held = {"zraft-3", "zraft-4"}
+    operator.run("kubectl delete pod zraft-3 zraft-4", "kubectl wait --for=create pod/zraft-3")
+    operator.expect_refusal(shrink[-2], "may still be a member")
+    operator.kubelet.held = set()
+    operator.expect_health(5)
     operator.run(*shrink)
     operator.expect_health()
-    operator.run(*enlarge)
+    operator.kubelet.held = {"zraft-0"}
+    operator.run("kubectl delete pod zraft-0", "kubectl wait --for=create pod/zraft-0", enlarge[0])
+    operator.expect_refusal(enlarge[1], "enlarge the claims first")
+    patch = json.dumps({"spec": {"resources": {"requests": {"storage": "20Gi"}}}})
+    operator.run(*(f"kubectl patch pvc data-zraft-{number} --patch '{patch}'" for number in range(3)))
+    operator.expect_refusal(enlarge[1], "would stop the group")
+    operator.kubelet.held = set()
+    operator.run(f"kubectl wait --for=condition=Ready pod/zraft-0 --timeout={PATIENCE}s", enlarge[1])
     operator.expect_health()
     store = json.loads(operator.inside("zraft --output json store kv").stdout)
     assert store["quota_bytes"] == 5461 * 2**20, store
@@ -199,11 +216,21 @@ def life(cluster):
     operator.await_backup()
     operator.run("kubectl exec zraft-0 -- etcdctl del --prefix key/")
     operator.await_backup()
-    operator.run(*commands_under("Restore")[0], TIME=moment)
+    (set_back,) = commands_under("Restore")[0]
+    operator.kubelet.held = {"zraft-2"}
+    operator.run("kubectl delete pod zraft-2")
+    assert operator.attempt(set_back.replace("TIME", moment)).returncode != 0
+    operator.run("kubectl exec zraft-0 -- etcdctl put still running")
+    operator.kubelet.held = set()
+    operator.run("kubectl wait --for=create pod/zraft-2",
+                 f"kubectl wait --for=condition=Ready pod/zraft-2 --timeout={PATIENCE}s")
+    operator.run(set_back, TIME=moment)
     operator.expect_health()
 
     install = commands_under("Install")[0][0]
     operator.uninstall()
+    operator.expect_refusal(install, "set volume.size")
+    install = install.replace(" --wait", " --set volume.size=20Gi --wait")
     operator.run(install)
     operator.expect_health()
     assert operator.kubelet.secret("zraft-client")["ca.crt"] == certificate["ca.crt"]
@@ -231,6 +258,8 @@ def site(cluster):
                      + " ".join(f"--from-file={place}/{file}" for file in ("ca.crt", "tls.crt", "tls.key")))
     install = commands_under("Install")[0][0].removesuffix(" --wait")
     install += " --set members=5,tls.peerSecret=peer,tls.serverSecret=server"
+    operator.run(f"kubectl create secret generic twin --from-file={place}/ca.crt")
+    operator.expect_refusal(f"{install},tls.peerSecret=twin", "different CAs")
     with_bucket = f"{install},backup.bucket=s3://{BUCKET}/site,backup.secret=bucket"
     lose_all = "kubectl delete pvc,configmap --all"
     _, (restore_newest,), (restore_file,) = commands_under("Restore")

@@ -29,7 +29,9 @@ class Network:
         self.addresses = {"localhost": "127.0.0.1"}
         self.count = 0
         self.hosts.touch()
-        shell("ip link add machines up type bridge; ip address add 192.0.2.254/24 dev machines")
+        # Without an address of its own, the bridge takes that of a machine, and changes it when that machine goes.
+        shell("ip link add machines up address 02:00:00:00:00:fe type bridge\n"
+              "ip address add 192.0.2.254/24 dev machines")
 
     def new_address(self, name: str) -> str:
         self.count += 1

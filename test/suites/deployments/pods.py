@@ -180,6 +180,7 @@ class Kubernetes:
         api = kubernetes.ApiServer(self.stack.enter_context(self.store), programs / "kube-apiserver")
         self.network.addresses["kubernetes.default.svc"] = "192.0.2.254"
         api.server.flags += ["--advertise-address=192.0.2.254", "--bind-address=0.0.0.0"]  # in a network of its own
+        api.server.flags += ["--disable-admission-plugins=PersistentVolumeClaimResize"]  # there is no storage class
         self.stack.callback(api.kill)
         api.start()
         server = {"server": f"https://127.0.0.1:{api.port}", "insecure-skip-tls-verify": True}

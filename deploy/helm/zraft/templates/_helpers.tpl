@@ -21,12 +21,11 @@ app.kubernetes.io/instance: {{ include "zraft.name" . | quote }}
 {{ join "," $items }}
 {{- end }}
 
-{{/* volume.size in MiB. */}}
-{{- define "zraft.volumeMebibytes" -}}
-{{- $size := .Values.volume.size -}}
-{{- $unit := regexFind "[A-Z]i?" $size -}}
-{{- $bytes := get (dict "M" 1e6 "G" 1e9 "T" 1e12 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776) $unit -}}
-{{ divf (mulf (trimSuffix $unit $size) $bytes) 1048576 | int64 }}
+{{/* A size such as 10Gi, in MiB. */}}
+{{- define "zraft.mebibytes" -}}
+{{- $unit := regexFind "[a-zA-Z]+" . -}}
+{{- $bytes := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{ divf (mulf (trimSuffix $unit .) (get $bytes $unit)) 1048576 | int64 }}
 {{- end }}
 
 {{/* The fields that all pods share. */}}

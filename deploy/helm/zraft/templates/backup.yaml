@@ -44,7 +44,7 @@ spec:
             - secretRef: {name: {{ quote . }}}
           {{- end }}
           command: [zraft, backup, $(ARCHIVE), --continuous]
-          args: [--keep-for, {{ quote $backup.keepFor }}, --metrics-listen, "0.0.0.0:2381"]
+          args: [--keep-for, {{ quote $backup.keepFor }}, --every, {{ quote $backup.every }}, --metrics-listen, "[::]:2381"]
           ports:
             - {name: metrics, containerPort: 2381}
           resources: {{- toYaml $backup.resources | nindent 12 }}

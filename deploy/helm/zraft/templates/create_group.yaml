@@ -42,7 +42,7 @@ containers:
           {{- if $bucket }}
           found=$(zraft --output json backup inspect --quick "$ARCHIVE")
           case $?$found in
-            *'"group":"kv"'*) echo "$ARCHIVE has a backup of kv: restore it, or choose another bucket"; return 1 ;;
+            *'"group":"kv"'*) echo "$ARCHIVE has a backup of kv: restore it if its cluster is lost, or else choose another path"; return 1 ;;
             0* | *'"error":"not_found"'*) ;;
             *) return 1 ;;
           esac

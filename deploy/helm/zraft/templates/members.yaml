@@ -2,16 +2,19 @@
 {{- $name := include "zraft.name" . }}
 {{- $tls := .Values.tls.enabled }}
 {{- $scheme := ternary "https" "http" $tls }}
-{{- $volume := include "zraft.volumeMebibytes" . | int64 }}
+{{- $volume := include "zraft.mebibytes" .Values.volume.size | int64 }}
+{{- /* The archiver refuses an archive of another cluster by this name, which may have only 64 characters. */}}
+{{- $cluster := printf "%s.%s" $name .Release.Namespace }}
+{{- if gt (len $cluster) 64 }}{{ $cluster = printf "%s.%s" $name (sha256sum $cluster | trunc 16) }}{{ end }}
 {{- $log := min 2048 (div $volume 5) }}
 {{- $settings := dict
   "name" "$(POD)"
-  "cluster" $name
+  "cluster" $cluster
   "data" "/var/lib/zraft/data"
-  "listen" "0.0.0.0:2380"
+  "listen" "[::]:2380"
   "admin_listen" "none"
-  "etcd_listen" (printf "%s://0.0.0.0:2379" $scheme)
-  "etcd_metrics_listen" "http://0.0.0.0:2381"
+  "etcd_listen" (printf "%s://[::]:2379" $scheme)
+  "etcd_metrics_listen" "http://[::]:2381"
   "ports_required" true
   "advertise_client_urls" (printf "%s://$(POD).%s.$(NAMESPACE).svc:2379" $scheme $name)
   "initial_cluster" (include "zraft.eachMember" (dict "root" . "format" (printf "POD=%s://HOST" $scheme)))
@@ -47,6 +50,7 @@ spec:
   replicas: {{ .Values.members }}
   # The first member is not ready before a second one runs.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels: {app: {{ quote $name }}}
   template:
@@ -78,6 +82,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - {name: DATA, value: {{ quote $settings.data }}}
+            - {name: TMPDIR, value: /var/tmp}
             {{- if $tls }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             - {name: ETCDCTL_CACERT, value: /etc/zraft/server/ca.crt}
@@ -126,13 +131,17 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/zraft}
-      {{- if $tls }}
+            - {name: temporary, mountPath: /var/tmp}
+            {{- if $tls }}
             {{- include "zraft.tlsMount" "peer" | nindent 12 }}
             {{- include "zraft.tlsMount" "server" | nindent 12 }}
+            {{- end }}
       volumes:
+        - {name: temporary, emptyDir: {}}
+        {{- if $tls }}
         {{- include "zraft.tlsVolume" (dict "root" . "kind" "peer") | nindent 8 }}
         {{- include "zraft.tlsVolume" (dict "root" . "kind" "server") | nindent 8 }}
-      {{- end }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
