@@ -84,7 +84,7 @@ Result<> check_named_members(const ChangePlan& plan, const raft::Membership& now
   return {};
 }
 
-// Refuses to add a node that is already a member. Compares names, because one node can have several addresses.
+// Refuses to add a node that is already a member under another address. Only the name shows that it is the same node.
 Result<> check_new_names(const MemberChange& change, const raft::Membership& now) {
   for (const std::string& peer : staying_in(change)) {
     const auto namesake = std::ranges::find_if(now.members, [&](const raft::Member& member) {
