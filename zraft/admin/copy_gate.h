@@ -50,7 +50,8 @@ namespace zraft::client {
 // True if `row` shows a recovered group whose log provably includes all writes of `copy`. The proof needs the position
 // at which the recovered log ended. Recoveries before release 0.6.0 did not record that position.
 [[nodiscard]] bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row);
-// True if the group cannot need the data of the member `copy`. That is so in three cases:
+// True if the group cannot need the data of the member `copy`. Always false if is_beyond_recovery() holds. Otherwise
+// true in three cases:
 // - The member has never accepted a write, for example because its term and its log are not past `first`. `first` is
 //   the position at which the group's log began. A write requires an election, which raises the term.
 // - The group continues without the member, and has all the member's writes (is_left_over()).

@@ -62,9 +62,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
-    // `ends_group` tells a node that the whole group is gone, not just the node's member. Normally only the last batch
-    // of requests sets the flag. For `_roles`, the group that stores the access roles, every request sets the flag,
-    // because a node that does not get it keeps enforcing the roles.
+    // `ends_group` tells a node that the whole group is gone, so it is never set when only one member is deleted.
+    // Normally only the last batch of requests sets it, and only if nothing has failed. For `_roles`, the group that
+    // stores the access roles, every batch sets it, because a node that does not get it keeps enforcing the roles.
     const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
     const DeletionOptions options{.is_checked = wanted_.peer && !wanted_.is_forced,
                                   .is_dry_run = wanted_.is_dry_run,

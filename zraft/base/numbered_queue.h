@@ -191,7 +191,7 @@ class NumberedQueue {
 
   std::vector<Slot> slots_;
   std::size_t capacity_ = 0;  // the number of slots: 0 or a power of two
-  // The position of the first item, never of an erased one. Positions only grow, and slot() wraps them around the ring.
+  // The position of the first item, never of an erased one. A position may exceed `capacity_`: slot() wraps it around.
   std::size_t begin_ = 0;
   std::size_t end_ = 0;
   std::size_t size_ = 0;

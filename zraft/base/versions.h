@@ -38,7 +38,8 @@ constexpr std::uint16_t v11 = 11;
 // - A host answers the first writes of a request before the others are applied, and reports when it is busy.
 // - The parity data that repairs a shared file (part) of a snapshot also covers the keys in that file.
 // - The size limit of a result follows from the store's default quota.
-// - Sessions do not store the large result of a write that has changed nothing, such as after a conflict.
+// - If the stored results need much memory, sessions do not store the large result of a write that has changed
+//   nothing, such as after a conflict.
 // - Members forward requests, a write can open its session, and a query can renew a lease.
 // - A state machine on disk stores a bookmark for zraft with each batch. The sessions may now be in a separate journal
 //   instead of in that bookmark.

@@ -194,7 +194,7 @@ class AsyncClient {
     bool is_pinned = false;    // for one host, without retries
     bool is_local = false;     // any member may answer
     bool is_for_leader = true;
-    bool is_at_local_member = false;   // sent to the member there, which always answers
+    bool is_at_local_member = false;   // sent to the member on own_host(), which always answers
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
     bool is_direct = false;    // Settings::local_node has it
@@ -259,7 +259,7 @@ class AsyncClient {
   Random random_;
   Hosts hosts_;
   const std::string own_host_;
-  Instant away_until_;  // the home has had no member that forwards
+  Instant away_until_;  // until then, own_host() counts as having no member that forwards
   raft::Term term_;
   raft::Version group_version_ = 0;
   Instant next_look_;      // next search for another leader
