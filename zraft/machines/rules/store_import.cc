@@ -162,7 +162,7 @@ bool StoreImport::end_history() {
 bool StoreImport::record(const kv::ChangeOfKey& change, const Located& value) {
   const kv::MvccKeyValue& item = change.now;
   // Before each new revision, forget() gets the chance to record a sample of the history's size (VersionedMap::Moment).
-  // The store can later measure and compact the history only at these samples.
+  // The store can later measure the history, and compact it by size, only at these samples.
   if (item.mod_revision > store_->revision()) store_->forget({}, 0);
   store_->values().begin_change(kv::number_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();

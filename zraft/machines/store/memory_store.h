@@ -64,8 +64,8 @@ class MemoryStore final : public KvStore {
   // Removes expired tokens, compacts the history according to the retention, and calls free_compacted(changes_max).
   void forget(ClusterTime time, std::size_t changes_max);
   void free_compacted(std::size_t changes_max);
-  // Frees all compacted history now, and makes the next snapshot free as much disk space as possible
-  // (node::LargeState::tidy()).
+  // Frees the compacted history now, except what keep_changes_from() keeps. Also makes the next snapshot free as much
+  // disk space as possible (node::LargeState::tidy()). Does nothing before group version 11.
   void tidy();
   // Call at the start of each snapshot. Returns true if the snapshot should free as much disk space as possible. After
   // tidy(), the result stays true until a snapshot leaves no more space to free.
@@ -110,7 +110,8 @@ class MemoryStore final : public KvStore {
   // copy.
   [[nodiscard]] MemoryStore frozen();
   [[nodiscard]] MemoryStore frozen_with_unfreed();  // like frozen(), but also reads compacted revisions not freed yet
-  [[nodiscard]] std::uint16_t version() const;      // the group version, which decides the format of a snapshot
+  // The group version, which decides the format of a snapshot. After a restore, it may be too low until the next entry.
+  [[nodiscard]] std::uint16_t version() const;
   // Completes a restore with three values from the snapshot: whether revisions are numbered as in etcd, the index of
   // its last entry, and the group version that its format implies.
   void set_origin(bool is_counted, raft::Index last, std::uint16_t version);

@@ -15,7 +15,8 @@ using Moment = VersionedMap::Moment;
 constexpr std::uint64_t moments_in_limit = 64;
 constexpr std::uint64_t etcd_default_quota = std::uint64_t{2} << 30;
 // A store's memory limit is normally the default quota. If an operator has set a quota, the memory limit is the default
-// quota times this factor. The extra memory would otherwise be left to the rest of the node.
+// quota times this factor. The extra memory would otherwise be left to the rest of the node. A quota with etcd's
+// meaning (kv::EtcdRules::quota) does not raise the memory limit.
 constexpr std::uint64_t chosen_memory_factor = 2;
 // At most this many members can have an alarm, so that the list fits into the snapshot file `settings`.
 constexpr std::size_t alarms_max = 64;

@@ -191,7 +191,7 @@ void VersionedMap::free_replaced(std::size_t changes_max) {
 }
 
 // Returns the key's item from before the change's revision. That is not always `change.before`, because one revision
-// may delete a key and then put it again.
+// may write a key twice. A put that creates the key has no previous item, even after a deletion in the same revision.
 const CowMap::Item* VersionedMap::previous_of(const ChangeLog::Change& change) const {
   const bool is_creation = change.now->create_revision() == change.revision;
   if (is_creation || kv::revision_of_number(change.revision) <= history_->bare) return nullptr;
