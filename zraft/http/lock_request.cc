@@ -62,7 +62,7 @@ void LockRequest::begin() {
 
 // Renews the session periodically. This runs independently of the request's other steps, which may wait behind large
 // writes. A failed renewal also reveals that the session has ended. The lock's queue is not reliable for that, because
-// an old session's key stays there for a while after the group was recreated.
+// an old session's key stays there for a while after a recovery of the group.
 void LockRequest::keep_alive_later() {
   loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
     const auto self = weak.lock();

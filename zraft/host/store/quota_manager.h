@@ -73,7 +73,7 @@ class QuotaManager {
   // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] std::uint64_t memory_limit() const;
   // True if an operator has set the store's quota, but the node cannot reserve the memory for that quota. Other stores
-  // of the node may then take this memory.
+  // of the node may then take this memory. False if the node has no other store.
   [[nodiscard]] bool lacks_reserve() const;
   [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
   [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }

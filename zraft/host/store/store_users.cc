@@ -263,7 +263,7 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
 
 // While this member's list of users may be out of date, refuses requests that depend on user rights. Local reads are
 // refused even if a node sends them, because the store checks the rights of the node's client. Requests of root are
-// never refused, because root always exists while authentication is on.
+// not refused for this reason, because root always exists while authentication is on.
 Result<MachineRules::Check> StoreUsers::admit(const node::Principal* sender, net::RequestBody& request) {
   const bool is_trusted = sender == nullptr || trusts(*sender);
   if (sender == nullptr || sender->common_name != kv::root_name) {
