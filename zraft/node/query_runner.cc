@@ -35,7 +35,7 @@ Result<> run_all(const std::vector<std::shared_ptr<Fetch>>& fetches) {
 
 // Queries that are answered on the worker.
 struct QueryRunner::Asked {
-  std::vector<Question> questions;       // copies of the queries, without their `answer` callbacks
+  std::vector<Question> questions;       // the query bytes are moved here; the callbacks stay in the queue
   std::vector<Result<Queried>> results;  // one per query that has run; fewer than `questions` if the time ran out
 };
 

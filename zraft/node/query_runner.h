@@ -31,7 +31,7 @@ class QueryRunner {
   explicit QueryRunner(SharedMachine& machine) : machine_(machine) {}  // Requires: the machine outlives this object
 
   // Queries the state machine. The query may wait, and more entries may be applied first. An exception of the state
-  // machine becomes bad_request. A query that must run on the worker thread is dropped if `deadline` has passed or
+  // machine becomes bad_request. A query that needs the worker thread fails with `timeout` if `deadline` has passed or
   // `is_abandoned` is set before it starts.
   void ask(Bytes query, Answer answer, Instant deadline = Instant::never(), Abandoned is_abandoned = nullptr);
 

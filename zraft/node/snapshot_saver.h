@@ -47,6 +47,7 @@ class SnapshotSaver {
 
   // Writes a snapshot; more entries may be applied first. Calls `done` when the snapshot is durable or has failed. With
   // `tidies`, the snapshot frees as much disk space as possible (LargeState::tidy).
+  // Errors: stopped, and those of the machine or the disk.
   void save_now(Saved done, bool tidies = false);
   // Writes a snapshot or syncs the state machine, so that the log can be dropped. More entries may be applied first.
   void shorten_log();
@@ -69,7 +70,7 @@ class SnapshotSaver {
   // Why the last attempt to replace a lost snapshot has failed (see replace()); nullopt if it has not failed.
   [[nodiscard]] const std::optional<Error>& unreplaced() const { return unreplaced_; }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
-  // False once snapshot() has returned `unsupported`.
+  // False once snapshot() has returned `unsupported`. Always true for a machine with its own storage (can_sync()).
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }
   // False while a failed snapshot waits for its retry, or if the machine does not support snapshots.
   [[nodiscard]] bool may_save() const { return !no_snapshots_ && retry_timer_ == TimerId{}; }

@@ -209,7 +209,7 @@ void WriteQueue::enqueue(Waiting write) {
 }
 
 // Refuses writes from the back of the queue while the queue is too full. The back holds the newest write of the caller
-// with the longest backlog. A write of the flow `after_all` is never refused: it is at the back only to keep its order.
+// with the longest backlog. A write of the flow `after_all` stays: it is at the back only to keep its order.
 void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {

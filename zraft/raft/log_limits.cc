@@ -52,7 +52,7 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
 }
 
 // Returns how many leading entries of `append` a follower accepts although its log is full. It accepts entries without
-// a command. If its log is mostly uncommitted, it also accepts commands of earlier terms.
+// a command. It also accepts commands of earlier terms, if its log is mostly uncommitted and has no entry of `term`.
 // Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, which follows those commands. A
 // follower cannot make room with a snapshot until it learns what is committed, so a refusal would block the group. The
 // follower's log stays bounded, because all these entries fit in the leader's memory.

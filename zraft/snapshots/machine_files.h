@@ -27,7 +27,8 @@ constexpr const char* journals_directory = "sessions";
 
 // Like write_journal_file(), but also updates the note, a file named `journal` beside the member's snapshots. The note
 // holds the size and checksum of a prefix of the journal; after a crash, that prefix may omit the last writes. A
-// recovery checks the journal against the note, because only the state machine's bookmark has the journal's exact size.
+// recovery checks the journal against the note, because it cannot read the state machine's bookmark, which alone says
+// how much of the journal is needed.
 // Layout of the note: u8 file, u64 size, u32 checksum of that many bytes, u32 checksum of the note.
 [[nodiscard]] Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log,
                                            std::uint8_t file, std::uint64_t offset, BytesView bytes);
