@@ -106,7 +106,7 @@ Health FrontEnd::World::health() const {
 }
 
 // Opens the client port and the metrics port. The metrics port gets a second Service without gRPC methods. So it serves
-// the same HTTP pages, but does not share its connections with the clients.
+// all HTTP pages, but does not share its connections with the clients.
 Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                      Methods methods) {
   http::PortOptions wanted{.name = "etcd API",

@@ -22,7 +22,7 @@ constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;
 // at least one.
 constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;
 // The memory budget for a call that returns a whole list without paging, such as all leases. The node runs only as many
-// such calls at a time as fit into its memory limit.
+// such calls at a time as fit into its memory limit, but at least one.
 constexpr std::size_t memory_for_list = 256 * mebibyte;
 constexpr std::size_t fields_of_operation = 12;
 // A gRPC message may exceed the size limit of a request by this much, as in etcd.

@@ -94,8 +94,8 @@ void add_spares(const Evidence& evidence, const std::map<std::string, CheckedGro
   }
 }
 
-// Reports groups that have no member on any node in --hosts. Clients do not query the spares, so they cannot find a
-// group that runs only on spares.
+// If no node in --hosts has a member of any group, reports each group that has a leader. Clients do not query the
+// spares, so they cannot find a group that runs only on spares.
 void add_groups_beyond_hosts(const client::ClusterStatus& cluster, const std::map<std::string, CheckedGroup>& groups,
                              std::vector<Problem>& to) {
   const auto leads_nowhere = [&cluster](const std::string& host) {

@@ -89,7 +89,8 @@ class Answers {
     constexpr std::string_view scheme = "Bearer ";
     token_ = header.substr(header.starts_with(scheme) ? scheme.size() : 0);
   }
-  // The etcd user as whom the call runs, once known. A stream keeps this user after its token has expired.
+  // If set, the call runs as this etcd user, whatever its token is. Lock and Campaign calls set it, because their token
+  // may expire while they wait. Calls that are open to everybody set it to root (calls/open_calls.cc).
   [[nodiscard]] const std::optional<Bytes>& proved_user() const { return proved_user_; }
   void set_proved_user(Bytes user) { proved_user_ = std::move(user); }
 

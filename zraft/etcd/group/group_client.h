@@ -54,8 +54,8 @@ class GroupClient {
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Starts the store's history if necessary, then reads a kv::Overview locally. A new watch starts from its revision.
   void read_start_of_watch(Then<kv::RevisionAnswer> then);
-  // Reads changes locally, in the name of this node. A node of an older build ignores the key ranges in `query.among`,
-  // and answers with whole revisions.
+  // Reads changes locally, in the name of this node. If a node of an older build may have to answer, `query.among` is
+  // not sent. The answer may then have changes of other keys too, and whole revisions that exceed the page size.
   void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Like read_changes(), but waits some seconds for the revision `query.from` to be applied.
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);

@@ -58,7 +58,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
  private:
   struct Waiting {
     http::Backlog encoded;
-    // If not 0, this answer's JSON is sent as a single HTTP chunk of this size. If 0, it is sent in several chunks.
+    // The size of the one HTTP chunk that holds a large answer of a streaming call. If 0, each step of the conversion
+    // to JSON is its own chunk. A small answer takes only one step.
     std::size_t line_bytes = 0;
   };
 

@@ -33,7 +33,7 @@ constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, besides its body
 
 // How long a connection stays silent while the service is not ready (Service::holds()). The client tries its other
-// addresses meanwhile.
+// addresses meanwhile. The wait also keeps a dismissed client from reconnecting in a busy loop.
 constexpr Duration hold_time = Duration::seconds(2);
 // Two encoded frames: an empty SETTINGS, and a GOAWAY with NO_ERROR and last stream id 0, which means that no request
 // was served (RFC 9113, 6.5 and 6.8).

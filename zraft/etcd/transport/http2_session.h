@@ -80,7 +80,7 @@ class Http2Session final : public http::Protocol {
   std::size_t received_bytes_ = 0;
   node::Allowance::Charge waiting_bytes_{service_.limits().waiting_bytes};
   std::uint64_t last_turn_ = 0;
-  // Unsent bytes of answers. Excludes buffers that several answers share, which their creator accounts for.
+  // Unsent bytes of answers. Excludes the pieces added with http::Backlog::add(), which their creator accounts for.
   std::size_t unsent_bytes_ = 0;
   std::size_t sent_since_probe_ = 0;  // bytes of answers sent since answer_probe() last acknowledged a ping
   // True while the server withholds the acknowledgement of a BDP ping. Go's gRPC sizes its window with such pings.

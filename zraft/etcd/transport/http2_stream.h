@@ -84,8 +84,8 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   // Sends the headers of an answer with a body, before its first part.
   void begin_answer(std::span<const HttpField> fields);
   [[nodiscard]] bool has_begun() const { return has_begun_; }
-  // Returns the unsent body of the answer. After appending to it, call on_appended() with the number of bytes added,
-  // not counting buffers that are shared with other answers.
+  // Returns the unsent body of the answer. After appending to it, call on_appended() with the number of bytes added to
+  // its tail(). Pieces passed to add() do not count.
   [[nodiscard]] http::Backlog& body() { return body_; }
   void on_appended(std::size_t size);
   // Ends the body of the answer. The texts of the trailers must live as long as the stream.

@@ -26,8 +26,8 @@ class RoleMembers {
   // Starts to add the node of `member` to the group `_roles`. A node must be in `_roles` before it joins another group.
   // So the caller must refuse its current request to add `member`, with the error that this function returns.
   [[nodiscard]] Error enrol(const raft::Member& member);
-  // Starts to give `node` the role retired_node(), which lets it read the roles if it ever rejoins `_roles`. A node
-  // needs that role before it leaves `_roles`. So the caller must refuse the removal for now, with the returned error.
+  // Starts to give `node` the role retired_node(), which takes away all its rights except reading the roles. That must
+  // happen before the node leaves `_roles`. So the caller must refuse the removal for now, with the returned error.
   [[nodiscard]] Error retire(const std::string& node);
   // Called when another group has committed this membership. Promotes learners of `_roles` if `_roles` would otherwise
   // survive fewer failures than that group.
