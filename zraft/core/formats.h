@@ -85,7 +85,8 @@ struct Stored {
 // is missing or damaged. That write counts as torn by a crash, and is ignored together with all later writes.
 // Errors:
 //   corrupt       a later write shows that the torn write was reported as stored; or a newer write with a snapshot
-//                 follows damaged bytes in a file; or no complete write has a snapshot (but see not_found)
+//                 follows damaged bytes in a file; or a complete write has invalid content; or no complete write has
+//                 a snapshot (but see not_found)
 //   not_found     nothing is stored, except perhaps the torn first write of the member
 //   unsupported   a write has a newer format
 //   wrong_owner   the writes of two members are mixed

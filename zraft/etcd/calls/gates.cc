@@ -24,8 +24,8 @@ bool needs_store_first(const roles::Right& right) {
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// True for the calls that name an existing lease. These calls need a gate that refuses a JWT from before a password
-// change. The store refuses such a JWT when it checks keys, but it lets root use any lease without that check.
+// True for the calls on a lease that need a gate to refuse a JWT from before a password change. The store refuses such
+// a JWT when it checks keys, but it lets root use any lease without that check. LeaseKeepAlive checks the JWT itself.
 bool names_lease(const roles::Right& right) {
   return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
 }
