@@ -217,6 +217,8 @@ void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
 // Requests the membership change, and retries once if the leader refuses it as `not_stable`. That refusal is normal in
 // an idle group: no messages flow, so too few voters have answered lately. The first request wakes the group, and the
 // retry comes before the group is idle again.
+//
+// Nothing here checks that the spare has caught up, or that the members are unchanged. The leader checks both.
 void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
                     bool may_repeat) {
   changing_.insert(leader.group_id);

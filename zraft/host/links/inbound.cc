@@ -284,8 +284,8 @@ void Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
   });
 }
 
-// Ensures: after the client gets the answer to this cancellation, it gets no further event of the watch. That also
-// holds if the connection has moved to another shard, which cancels the watch before it sends the answer.
+// No event of the watch follows the answer, even if the connection has moved: its shard cancels the watch before it
+// sends the answer. This holds only if the Watch request itself has been answered already.
 void Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
   with_watches([watch](LinkWatches* watches) {
     if (watches != nullptr) watches->cancel(watch);

@@ -2,8 +2,8 @@
 //
 // The incoming connections of a host. Decides which are admitted and which are closed when memory is short, and tracks
 // on which loop each one runs. A connection begins on the host's loop (inbound.h). It moves to the shard for which it
-// carries work, and then bypasses the host (moved_link.h). All methods run on the loop of the host, unless they take a
-// shard as an argument.
+// carries work, and then bypasses the host (moved_link.h). All methods run on the loop of the host, unless they have an
+// argument named `shard` or `from`.
 #pragma once
 
 #include "zraft/host/access/access.h"

@@ -24,7 +24,8 @@ class ServedLink : protected node::LinkHandler {
     std::uint64_t link = 0;  // the id of the connection
     std::string address;
     bool is_host = false;
-    // True if the other side is a node's HTTP or etcd API. Such a front end writes its own audit log.
+    // True if the other side has a node's certificate, and is another host or a client inside a node (such as its HTTP
+    // or etcd API). That node writes the audit log for the requests of its own clients.
     bool is_front_end = false;
     bool is_in_budget = false;                  // true if its requests count against this node's memory limits
     std::uint16_t version = net::wire_version;  // the wire version that both sides have agreed on

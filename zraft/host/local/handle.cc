@@ -11,8 +11,8 @@ namespace {
 
 constexpr std::chrono::seconds shard_close_timeout{1};  // how long leave() waits for the shard to end the proposals
 // After wait_for_room(), a read or write waits while this many requests are in flight. This is half of the handle's
-// limit, so the other half stays free for administrative requests. It is also well below the load at which the
-// Proposer, which submits the proposals, reports an overload.
+// limit, so the other half stays free for administrative requests. It also keeps the Proposer away from its own limit.
+// The Proposer treats a backlog near that limit as a sign of overload (client/writes/write_limit.h).
 constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
 // The shortest time between two searches for waiting requests whose deadline has passed.
 constexpr Duration late_search_interval = Duration::milliseconds(50);
