@@ -159,7 +159,7 @@ class AsyncClient {
 
   [[nodiscard]] const std::string& group() const { return settings_.group; }
   [[nodiscard]] Duration attempt_timeout() const { return settings_.attempt_timeout; }
-  [[nodiscard]] const std::string& own_host() const { return own_host_; }              // empty: the client is outside
+  [[nodiscard]] const std::string& own_host() const { return own_host_; }      // empty: the client is outside
   [[nodiscard]] const std::string& leader() const { return hosts_.leader(); }  // its address; empty: unknown
   // The latest term in an answer of a member since forget_term(), which is for a group that was created again.
   [[nodiscard]] raft::Term term() const { return term_; }
@@ -194,7 +194,7 @@ class AsyncClient {
     bool is_pinned = false;    // for one host, without retries
     bool is_local = false;     // any member may answer
     bool is_for_leader = true;
-    bool is_at_local_member = false;   // sent to the member on own_host(), which always answers
+    bool is_at_local_member = false;  // sent to the member on own_host(), which always answers
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
     bool is_direct = false;    // Settings::local_node has it

@@ -46,7 +46,7 @@ Options with_defaults(Options options) {
 std::shared_ptr<StoreMemoryPool> room_of(const Options& options) {
   if (options.quota_bytes == 0) return nullptr;
   return std::make_shared<StoreMemoryPool>(options.quota_bytes,
-                                      options.memory == nullptr ? nullptr : options.memory->account);
+                                           options.memory == nullptr ? nullptr : options.memory->account);
 }
 
 }  // namespace

@@ -296,6 +296,7 @@ struct Watch {
   raft::GroupId life = {};  // with `after`, from Watching: another group answers `compacted`. 0: any
 };
 // Ends the watch that the request `watch` has set over the same link. Answered by Nothing; no event follows the answer.
+// It has no effect on a request that was not answered yet.
 struct CancelWatch {
   std::uint64_t watch = 0;
 };
