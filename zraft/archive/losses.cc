@@ -61,7 +61,9 @@ Result<> add_complete_spans(ObjectStore& store, const Volume& volume, Volume& al
   return {};
 }
 
-void find_rivals(const Volume& all, const std::vector<Full>& fulls, std::vector<Loss>& losses) {
+// `oldest` has the oldest known backup of each history. The newest one may be later than all news of a rival.
+void find_rivals(const Volume& all, const std::vector<Full>& fulls, const std::map<raft::GroupId, Full>& oldest,
+                 std::vector<Loss>& losses) {
   const std::vector<Span> ends = all.ends_of_groups().spans;
   std::multimap<std::string, const Span*> by_name;
   for (const Span& span : ends) by_name.emplace(span.group, &span);
@@ -69,7 +71,7 @@ void find_rivals(const Volume& all, const std::vector<Full>& fulls, std::vector<
     const auto own = std::ranges::lower_bound(ends, full.id, {}, &Span::id);
     if (own == ends.end() || own->id != full.id) continue;
     for (auto [other, end] = by_name.equal_range(own->group); other != end; ++other) {
-      if (!ran_beside(*other->second, full)) continue;
+      if (!ran_beside(*other->second, oldest.at(full.id))) continue;
       losses.push_back({.kind = Loss::Kind::rival,
                         .full = full,
                         .rival = other->second->id,
@@ -92,10 +94,17 @@ Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full
     return start_of_volume(name).value_or(Date{}) + volume_time_max < logs_since;
   });
   Volume all;
-  const Result<> read =
-      visit_volumes(store, *names, [&](const Volume& one) { return add_complete_spans(store, one, all); });
+  std::map<raft::GroupId, Full> oldest;
+  for (const Full& full : fulls) oldest.emplace(full.id, full);
+  const Result<> read = visit_volumes(store, *names, [&](const Volume& one) {
+    for (const Full& full : one.fulls) {
+      const auto known = oldest.find(full.id);
+      if (known != oldest.end() && full.date < known->second.date) known->second = full;
+    }
+    return add_complete_spans(store, one, all);
+  });
   if (!read) return fail(read);
-  find_rivals(all, fulls, losses);
+  find_rivals(all, fulls, oldest, losses);
   for (const Full& full : fulls) {
     const auto spans = std::ranges::equal_range(all.spans, full.id, {}, &Span::id);
     if (spans.empty() || spans.back().after <= full.index || full.index < spans.back().unbroken_after) continue;
