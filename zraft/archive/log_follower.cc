@@ -438,9 +438,9 @@ Result<> LogFollower::take_entries(FollowedGroup& group, raft::Index after, net:
   return {};
 }
 
-// Called when no reachable member has delivered the next entry. Normally retries after a pause. If a member's log
-// contradicts the archive, continues under a new Span::id. If several rounds in a row have found the entry compacted,
-// skips to the commit index and leaves a gap in the archive.
+// Called when no reachable member has delivered the next entry. Normally asks the members again after a pause. If a
+// member's log contradicts the archive, archives the group's log from here on under a new id. If the members have
+// reported the entry as compacted several times in a row, skips to the commit index, which leaves a gap in the archive.
 void LogFollower::end_round(FollowedGroup& group) {
   const auto codes = std::exchange(group.refusals, {}) | std::views::values;
   const bool is_gone = std::ranges::contains(codes, Code::compacted) && !std::ranges::contains(codes, Code::busy);

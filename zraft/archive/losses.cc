@@ -61,7 +61,8 @@ Result<> add_complete_spans(ObjectStore& store, const Volume& volume, Volume& al
   return {};
 }
 
-// `oldest` has the oldest known backup of each history. The newest one may be later than all news of a rival.
+// Reports each group that has the name of a group in `fulls`, and ran at the same time. Compares with the group's
+// oldest known backup, from `oldest`, because the newest backup may be later than the other archiver's last index.
 void find_rivals(const Volume& all, const std::vector<Full>& fulls, const std::map<raft::GroupId, Full>& oldest,
                  std::vector<Loss>& losses) {
   const std::vector<Span> ends = all.ends_of_groups().spans;

@@ -26,7 +26,8 @@ struct Loss {
 };
 
 // Checks that the backups `fulls` exist, and that the volumes since `logs_since` have all their log objects. Also
-// verifies the contents of backups older than `read_before`. Blocks. Errors: unsupported, and those of the store.
+// verifies the contents of backups older than `read_before`, and reports other running groups with the same names.
+// Blocks. Errors: unsupported, and those of the store.
 [[nodiscard]] Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
                                                     Date read_before);
 

@@ -185,7 +185,7 @@ class VersionedMap {
     std::uint64_t held_memory = 0;
     // The total size of the changes after the compacted revision.
     ChangeLog::Sizes sizes = {};
-    // The last compacted revision on which free_replaced() has started.
+    // The revision of the latest compaction for which free_replaced() has begun to free overwritten values.
     kv::Revision bare = -1;
     // The progress of free_replaced() in the revision `bare`, as a number of changes. Nullopt if it has finished.
     std::optional<std::size_t> bare_changes = {};
