@@ -7,10 +7,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 place=$PWD/build/conda/$(tr ' =' _- <<<"$*")
-if [[ ! -e $place/is_complete ]]; then
-  command -v micromamba >/dev/null || { echo "conda_programs: $* needs micromamba: install it" >&2 && exit 1; }
-  rm -rf "$place"
-  micromamba create --quiet --yes --prefix "$place" --override-channels --channel conda-forge "$@" >&2
-  touch "$place/is_complete"
-fi
+tools/conda_install.sh "$place" "$@"
 echo "$place/bin"

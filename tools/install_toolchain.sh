@@ -9,23 +9,15 @@
 set -euo pipefail
 root=${1:-}
 place=/opt/toolchain
-command -v micromamba >/dev/null || { echo "install_toolchain: install micromamba, and try again" >&2 && exit 1; }
-
-chroot "${root:-/}" sh -c 'apt-get -qq update &&
-  DEBIAN_FRONTEND=noninteractive apt-get -qq -y install --no-install-recommends binutils libc6-dev' >/dev/null
 
 # Each part has a directory of its own, so that CMake finds no library of conda-forge.
-add() {
-  local prefix=$root$place/$1
-  [[ ! -e $prefix/is_complete ]] || return 0
-  rm -rf "$prefix"
-  micromamba create --quiet --yes --prefix "$prefix" --relocate-prefix "$place/$1" --override-channels \
-    --channel conda-forge "${@:2}" >/dev/null
-  touch "$prefix/is_complete"
-}
+add() { "$(dirname "$0")/conda_install.sh" "$root$place/$1" --relocate-prefix "$place/$1" "$2"; }
 add gcc "gxx_impl_linux-$([[ $(uname -m) == x86_64 ]] && echo 64 || uname -m)=16"
 add cmake cmake=4.4
 add python python=3.15
+
+chroot "${root:-/}" sh -c 'apt-get -qq update &&
+  DEBIAN_FRONTEND=noninteractive apt-get -qq -y install --no-install-recommends binutils libc6-dev' >/dev/null
 
 bin=$root/usr/local/bin
 for name in cc c++ gcc g++; do

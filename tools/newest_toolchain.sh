@@ -9,14 +9,10 @@
 set -euo pipefail
 place=$(realpath -m "$1")
 shift
-command -v micromamba >/dev/null || { echo "newest_toolchain: install micromamba, and try again" >&2 && exit 1; }
 
 packages=(gcc gxx binutils sysroot_linux-64 cmake ninja pkg-config python openssl nlohmann_json liburing zstd rocksdb
   zlib brotli libprotobuf libnghttp2 libxcrypt yaml cli11 tomlplusplus gperftools gtest libsqlite asio libcurl)
-if [[ ! -e $place/is_complete ]]; then
-  micromamba create --quiet --yes --prefix "$place" --override-channels --channel conda-forge "$@" "${packages[@]}"
-  touch "$place/is_complete"
-fi
+"$(dirname "$0")/conda_install.sh" "$place" "$@" "${packages[@]}"
 for package in "${packages[@]}"; do
   basename "$place/conda-meta/$package"-[0-9]*.json | sed 's/-[^-]*$//'
 done | xargs

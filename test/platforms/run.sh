@@ -30,10 +30,7 @@ install_system() {
   [[ $1 == newest ]] || "$source_dir/tools/install_toolchain.sh" "$2"
   case $1 in
     newest) "$source_dir/tools/newest_toolchain.sh" "$2/opt/forge" "${forge[@]}" ;;
-    conan | vcpkg)
-      micromamba create --quiet --yes --prefix "$2/opt/forge" --override-channels --channel conda-forge \
-        "${forge[@]}" "$1"
-      ;;
+    conan | vcpkg) "$source_dir/tools/conda_install.sh" "$2/opt/forge" "${forge[@]}" "$1" ;;
   esac
 }
 
