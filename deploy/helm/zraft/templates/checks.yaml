@@ -26,9 +26,11 @@ Refuses values that cannot work, or that would harm the running group. Renders n
 while its member serves. */}}
 {{- $namespace := .Release.Namespace }}
 {{- $members := int .Values.members }}
+{{- $existing := list }}
 {{- $ready := list }}
 {{- range $number := until 5 }}
-{{- range dig "status" "conditions" list (lookup "v1" "Pod" $namespace (printf "%s-%d" $name $number)) }}
+{{- $existing = append $existing (lookup "v1" "Pod" $namespace (printf "%s-%d" $name $number)) }}
+{{- range dig "status" "conditions" list (last $existing) }}
 {{- if and (eq .type "Ready") (eq .status "True") }}{{ $ready = append $ready $number }}{{ end }}
 {{- end }}
 {{- end }}
@@ -36,7 +38,7 @@ while its member serves. */}}
 {{- /* A pod that is not ready may be only down, so the operator must say that its member was removed. */}}
 {{- range untilStep $members 5 1 }}
 {{- $pod := printf "%s-%d" $name . }}
-{{- $found := lookup "v1" "Pod" $namespace $pod }}
+{{- $found := index $existing . }}
 {{- if and $found $.Release.IsUpgrade (or (has . $ready) (not (dig "metadata" "labels" "removed" "" $found))) }}
 {{- $kubectl := print "kubectl --namespace " $namespace }}
 {{- $remove := printf "%s exec %s-0 -- zraft remove kv %s@%s.%s.%s.svc:2380" $kubectl $name $pod $pod $name $namespace }}
