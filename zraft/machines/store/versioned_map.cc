@@ -54,8 +54,8 @@ VersionedMap VersionedMap::copy() {
                                   .unfreed_bytes = history_->unfreed_bytes,
                                   .held_memory = history_->held_memory,
                                   .sizes = history_->sizes,
-                                  .bare = history_->bare,
-                                  .bare_changes = history_->bare_changes});
+                                  .freeing_revision = history_->freeing_revision,
+                                  .freeing_progress = history_->freeing_progress});
   return copy;
 }
 
@@ -174,15 +174,15 @@ void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_
 
 bool VersionedMap::can_free_replaced() const {
   return changes() != 0 && kv::revision_of_number(history_->log.front().revision) == compacted() &&
-         (history_->bare != compacted() || history_->bare_changes);
+         (history_->freeing_revision != compacted() || history_->freeing_progress);
 }
 
 void VersionedMap::free_replaced(std::size_t changes_max) {
   if (!can_free_replaced()) return;
-  if (std::exchange(history_->bare, compacted()) != compacted()) history_->bare_changes = 0;
+  if (std::exchange(history_->freeing_revision, compacted()) != compacted()) history_->freeing_progress = 0;
   history_->first_unfreed = compacted();
-  history_->bare_changes =
-      history_->log.drop_replaced(history_->bare_changes.value_or(0), changes_max, [this](const Item& item) {
+  history_->freeing_progress =
+      history_->log.drop_replaced(history_->freeing_progress.value_or(0), changes_max, [this](const Item& item) {
         history_->freed_bytes += item.key().size() + item.value_size();
         history_->freed_on_disk += bytes_on_disk(&item);
         history_->unfreed_bytes -= item.key().size() + item.value_size();
@@ -194,7 +194,7 @@ void VersionedMap::free_replaced(std::size_t changes_max) {
 // may write a key twice. A put that creates the key has no previous item, even after a deletion in the same revision.
 const CowMap::Item* VersionedMap::previous_of(const ChangeLog::Change& change) const {
   const bool is_creation = change.now->create_revision() == change.revision;
-  if (is_creation || kv::revision_of_number(change.revision) <= history_->bare) return nullptr;
+  if (is_creation || kv::revision_of_number(change.revision) <= history_->freeing_revision) return nullptr;
   return Item::at(change.before, change.revision - 1);
 }
 

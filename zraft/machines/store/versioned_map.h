@@ -186,9 +186,9 @@ class VersionedMap {
     // The total size of the changes after the compacted revision.
     ChangeLog::Sizes sizes = {};
     // The revision of the latest compaction for which free_replaced() has begun to free overwritten values.
-    kv::Revision bare = -1;
-    // The progress of free_replaced() in the revision `bare`, as a number of changes. Nullopt if it has finished.
-    std::optional<std::size_t> bare_changes = {};
+    kv::Revision freeing_revision = -1;
+    // How many changes of that revision free_replaced() has passed. Nullopt if it has finished.
+    std::optional<std::size_t> freeing_progress = {};
   };
 
   void add_change(const Item* now, const Item* before);
