@@ -55,6 +55,10 @@ class Chart(unittest.TestCase):
         chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
         self.assertEqual((chart["version"], chart["appVersion"]), (version, version))
 
+    def test_the_members_spread_over_machines_without_a_zone(self):
+        pod = rendered()["StatefulSet", "zraft"]["spec"]["template"]["spec"]
+        self.assertEqual([one["topologyKey"] for one in pod["topologySpreadConstraints"]], ["kubernetes.io/hostname"])
+
     def test_the_plain_manifest_is_generated(self):
         ran = template("--values", ROOT / "deploy/helm/statefulset_values.yaml", name="etcd")
         self.assertEqual(ran.returncode, 0, ran.stderr)

@@ -40,8 +40,8 @@ settings:
   retention: 1h
 
 tls:
-  # Without TLS, each pod that can reach the members can read, change and destroy everything. After a change of this
-  # value, delete all pods at once.
+  # Without TLS, each pod that can reach the members can read, change and destroy everything, and the backup cannot log
+  # in after `etcdctl auth enable`. After a change of this value or of a CA, delete all pods at once.
   enabled: true
   # The chart makes two CAs and three certificates, which last ten years, and keeps them at upgrades. It cannot keep
   # them if it is only rendered. To bring your own, name two Secrets with ca.crt, tls.crt and tls.key, as cert-manager
@@ -77,11 +77,12 @@ monitoring:
 
 # These apply to the members.
 podAnnotations: {}
-affinity: {}
+affinity: {}  # empty: prefer different zones
 # The members spread over the values of these labels of the machines. With DoNotSchedule, no two share a machine while
-# another machine has none.
+# another machine has none. Add topology.kubernetes.io/zone only if all machines have that label: the scheduler spreads
+# nothing over machines that lack one of these.
 spread:
-  topologyKeys: [kubernetes.io/hostname, topology.kubernetes.io/zone]
+  topologyKeys: [kubernetes.io/hostname]
   whenUnsatisfiable: ScheduleAnyway
 
 # These apply to all pods.

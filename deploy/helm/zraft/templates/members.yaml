@@ -66,6 +66,15 @@ spec:
       automountServiceAccountToken: false
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {app: {{ quote $name }}}
       {{- end }}
       topologySpreadConstraints:
         {{- range .Values.spread.topologyKeys }}
