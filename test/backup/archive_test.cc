@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <format>
+#include <set>
 
 #include "test/backup/archive_world.h"
 
@@ -110,6 +111,7 @@ void run_seed(std::uint64_t seed) {
   const Date end = world.now();
   check_moments(world, random, 4, offered);
   EXPECT_GE(world.expect_exact(Newest{}), world.ledger.rbegin()->first);
+  EXPECT_FALSE(world.has_logged("another cluster"));
   for (const Offered& once : offered) {
     const bool is_kept = world.settings.keep_for == Duration{} || end - world.settings.keep_for <= once.until;
     if (is_kept) world.expect_exact(once.index);
@@ -502,6 +504,7 @@ TEST(Archive, PrunesAFullDisk) {
   world.write(10, one_second);
   world.kill_archiver();
   world.store.is_full = true;
+  world.run(one_second * 180);
   world.settings.keep_for = one_second * 2;
   world.write(1);
   world.start_archiver();
@@ -560,26 +563,134 @@ TEST(Archive, KeepsTheLastMomentsOfALostClusterAndLetsThoseOfADestroyedGroupExpi
   world.expect_exact(kept + one_second * 10);
 }
 
-// As after a drill, in which host 4 is restored from the archive, and its archiver continues that archive.
-TEST(Archive, OfTwoClustersPrunesNothingAndDoesNotGuessWhichIsMeant) {
+TEST(Archive, HasANewBackupInItsIndexSoonAlsoWhileWritesGoOn) {
+  ArchiveWorld world;
+  world.settings.interval = one_second * 8;
+  world.start_archiver();
+  world.run(one_second / 2);
+  world.write(4, one_second);
+  world.kill_archiver();
+  world.expect_exact(Newest{});
+}
+
+TEST(Archive, KeepsTheEndOfAGroupThatAnotherArchiverHasNotSeen) {
+  ArchiveWorld world;
+  world.settings.keep_for = one_second * 8;
+  world.start_archiver(1);
+  world.settings.hosts.emplace_back("n4:1");
+  world.start_archiver();
+  world.write(3, one_second);
+  std::vector<sim::Blocked> blocked;
+  for (std::size_t n = 1; n <= 3; ++n) blocked.push_back({world.hosts.host(n).id, world.host_of_archiver(1)});
+  world.hosts.host(1).fabric.set_blocked(blocked);
+  world.run(one_second);
+  for (std::size_t n = 1; n <= 3; ++n) world.destroy("kv", n);
+  ASSERT_TRUE(world.restore({.group = "kv"}, "kv"));
+  for (int step = 0; step < 160; ++step) {
+    if (step == 80) world.hosts.host(1).fabric.heal({});
+    world.run(one_second / 2);
+    ASSERT_TRUE(verify(world.store, *read_catalog(world.store), [] {})->damage.empty()) << step;
+  }
+  EXPECT_TRUE(std::ranges::none_of(read_past(world.store)->spans, &Span::has_ended));
+  EXPECT_FALSE(world.has_logged("another cluster"));
+}
+
+TEST(Archive, TakesNoHistoryWithWrongDatesForAnotherCluster) {
   ArchiveWorld world;
   world.settings.keep_for = one_second * 20;
+  world.settings.hosts.emplace_back("n4:1");
+  world.start_archiver();
+  world.write(2, one_second);
+  world.clock_error = one_second * 86'400;
+  world.write(3, one_second);
+  world.clock_error = {};
+  world.write(5, one_second);
+  for (std::size_t n = 1; n <= 3; ++n) world.destroy("kv", n);
+  const std::string content = world.restore({.group = "kv"}, "kv").value().content;
+  for (int round = 0; round < 4; ++round) {
+    world.run(one_second * 15);
+    const auto restored = world.restore(Newest{});
+    ASSERT_TRUE(restored) << restored.error().text;
+    EXPECT_EQ(restored->content, content);
+    world.destroy("copy", 4);
+    if (round == 1) {
+      world.stop_archiver();
+      world.start_archiver();
+    }
+  }
+  EXPECT_TRUE(verify(world.store, *read_catalog(world.store), [] {})->damage.empty());
+  EXPECT_FALSE(world.has_logged("another cluster"));
+}
+
+// As after a drill: the archiver of host 4 continues the archive, with a much shorter retention time.
+TEST(Archive, OfTwoClustersPrunesNothingAndDoesNotGuessWhichIsMeant) {
+  ArchiveWorld world;
+  world.settings.full_every = one_second * 3;
+  world.settings.keep_for = one_second * 10'000;
   world.start_archiver();
   world.write(3, one_second);
   const raft::Index early = world.ledger.rbegin()->first;
   const raft::GroupId id = world.histories().front().newest().id;
-  ASSERT_TRUE(world.restore({.group = "kv"}, "kv"));
+  world.write(20, one_second);
   world.settings.hosts = {"n4:1"};
+  world.settings.keep_for = one_second * 8;
   world.start_archiver(1);
-  world.write(50, one_second);
+  world.write(5, one_second);
+  EXPECT_TRUE(world.has_logged("an archiver with a longer --keep-for"));
+  ASSERT_TRUE(world.restore({.group = "kv"}, "kv"));
+  world.write(20, one_second);
   EXPECT_TRUE(world.has_logged("another cluster writes its group kv"));
+  world.stop_archiver(1);
+  world.start_archiver(1);
+  world.write(20, one_second);
   EXPECT_GT(world.archiver(1)->report().failures, 0U);
   world.stop_archiver();
-  world.run(one_second * 3);
+  world.run(one_second * 5);
+  const Date only_of_the_drill = world.now();
+  world.run(one_second * 300);
   world.stop_archiver(1);
   EXPECT_EQ(world.restore(Newest{}).error_or(Error{}).code, Code::conflict);
+  EXPECT_EQ(world.restore(only_of_the_drill).error_or(Error{}).code, Code::conflict);
   EXPECT_EQ(world.restore({.group = "kv", .id = id}).value().content, world.content_at(world.ledger.rbegin()->first));
   EXPECT_TRUE(world.restore({.group = "kv", .id = id, .moment = early}));
+}
+
+TEST(Archive, GivesACopyOfTheClusterAHistoryOfItsOwn) {
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    SCOPED_TRACE(seed);
+    Random random(seed);
+    ArchiveWorld original;
+    ArchiveWorld copy(true, &original.store);
+    const std::array worlds{&original, &copy};
+    const auto run_both = [&](int seconds, std::size_t original_writes, std::size_t copy_writes) {
+      for (int step = 0; step < seconds; ++step) {
+        const Date end = original.now() + one_second;
+        original.write(original_writes);
+        copy.write(copy_writes, Duration::milliseconds(30));
+        for (ArchiveWorld* world : worlds) world->run(end - world->now());
+      }
+    };
+    for (ArchiveWorld* world : worlds) {
+      world->write(2);
+      world->settings.keep_for = one_second * 40;
+    }
+    original.start_archiver();
+    run_both(3, random.below(2), 0);
+    copy.start_archiver();
+    run_both(2, 0, 0);
+    const std::size_t writes = random.below(2);
+    const bool is_original_faster = random.below(2) == 0;
+    run_both(30, is_original_faster ? 4 : writes, is_original_faster ? writes : 4);
+    for (ArchiveWorld* world : worlds) world->stop_archiver();
+    EXPECT_TRUE(original.has_logged("another cluster") && copy.has_logged("another cluster"));
+    EXPECT_EQ(original.restore(Newest{}).error_or(Error{}).code, Code::conflict);
+    std::set<std::string> contents;
+    for (const History& history : original.histories()) {
+      const auto restored = original.restore({.group = "kv", .id = history.newest().id});
+      if (restored) contents.insert(restored->content);
+    }
+    for (ArchiveWorld* world : worlds) EXPECT_TRUE(contents.contains(world->content_at(world->ledger.rbegin()->first)));
+  }
 }
 
 TEST(Archive, TellsARestoredGroupFromItsOriginalAlsoWithoutSnapshots) {

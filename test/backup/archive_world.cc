@@ -106,7 +106,7 @@ struct ArchiveWorld::Process {
   std::optional<Archiver> archiver;
 };
 
-ArchiveWorld::ArchiveWorld(bool has_snapshots) {
+ArchiveWorld::ArchiveWorld(bool has_snapshots, MemoryObjects* shared) : store(shared == nullptr ? own_store : *shared) {
   for (std::size_t n = 0; n < archiver_hosts_.size(); ++n) {
     archiver_hosts_.at(n) = hosts.host(1).world.add_host("a" + std::to_string(n));
   }

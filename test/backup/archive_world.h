@@ -55,7 +55,8 @@ class ArchiveWorld : private host::Watcher {
     std::vector<std::string> notes;
   };
 
-  explicit ArchiveWorld(bool has_snapshots = true);
+  // All worlds begin alike, so two with one `shared` store are like a cluster and a copy of its disks.
+  explicit ArchiveWorld(bool has_snapshots = true, MemoryObjects* shared = nullptr);
   ~ArchiveWorld() override;
   ArchiveWorld(const ArchiveWorld&) = delete;
   ArchiveWorld& operator=(const ArchiveWorld&) = delete;
@@ -85,7 +86,8 @@ class ArchiveWorld : private host::Watcher {
   raft::Index expect_exact(Moment moment);
   [[nodiscard]] std::vector<History> histories() { return read_catalog(store).value().histories(); }
 
-  MemoryObjects store;
+  MemoryObjects own_store;
+  MemoryObjects& store;
   host::test::SnapshotWorld hosts{4};
   ArchiverSettings settings{.hosts = {"n1:1", "n2:1", "n3:1"}};
   std::map<raft::Index, Written> ledger;

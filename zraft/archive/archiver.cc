@@ -62,8 +62,10 @@ Archiver::Archiver(Seams seams, ArchiverSettings settings, const Volume& past, R
       settings_(std::move(settings)),
       random_(random),
       writer_(seams_,
-              {.interval = settings_.interval, .volume_time = share_of_kept_time(settings_, 4, volume_time_max)}, past,
-              random_.fork(),
+              {.interval = settings_.interval,
+               .volume_time = share_of_kept_time(settings_, 4, volume_time_max),
+               .keep_for = settings_.keep_for},
+              past, random_.fork(),
               {.on_room = [this] { follower_.read_more(); },
                .on_failed = [this](const Error& why) { log_failure("cannot write to the archive", why.text); }}),
       follower_(seams_,
@@ -255,18 +257,17 @@ void Archiver::check_for_losses() {
     static_cast<void>(remove_abandoned_backups(store, abandoned, running));
     return find_losses(store, fulls, logs_since, read_before);
   };
-  run_off_loop(seams_, lifetime_, std::move(look), [this](const Result<std::vector<Loss>>& losses) {
-    losses ? on_losses_checked(*losses) : end_pruning(fail(losses));
+  run_off_loop(seams_, lifetime_, std::move(look), [this](const Result<Findings>& findings) {
+    findings ? on_losses_checked(*findings) : end_pruning(fail(findings));
   });
 }
 
-void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
+void Archiver::on_losses_checked(const Findings& findings) {
   has_checked_losses_ = true;
   std::erase_if(lost_fulls_, [this](const std::string& name) {
     return std::ranges::count(writer_.volume().fulls, name, &Full::name) == 0;
   });
-  bool has_rival = false;
-  for (const Loss& loss : losses) {
+  for (const Loss& loss : findings.losses) {
     const auto backups = backups_.find(loss.full.id);
     if (backups == backups_.end() || !backups->second.newest || loss.full.is_before(*backups->second.newest)) continue;
     switch (loss.kind) {
@@ -281,15 +282,10 @@ void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
         backups->second.newest = loss.full;
         writer_.add(loss.full);
         continue;
-      case Loss::Kind::rival:
-        if (follower_.groups().contains(loss.rival)) continue;  // this cluster itself has both groups
-        has_rival = true;
-        log_failure("nothing is pruned", loss.text);
-        continue;
     }
     log_failure("a new full backup must make up for a loss", loss.text);
   }
-  if (settings_.keep_for == Duration{} || has_rival) return end_pruning({});
+  if (check_for_second_cluster(findings) || settings_.keep_for == Duration{}) return end_pruning({});
   auto plan = [&store = seams_.store, now = seams_.calendar(), keep_for = settings_.keep_for, notes = pruning_notes_] {
     return plan_pruning(store, now, keep_for, notes);
   };
@@ -298,7 +294,26 @@ void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
   });
 }
 
+// Returns true, and logs an error, if the archive also gets the groups of another cluster. A cluster from copied disks
+// has the same group ids, so it shows only after the LogFollower has given one of the two logs a new history.
+bool Archiver::check_for_second_cluster(const Findings& findings) {
+  for (const Span& end : findings.ends) follower_.note_archived(end.id, end.last);
+  const auto other =
+      std::ranges::find_if(findings.concurrent, [this](const Span& span) { return !follower_.owns(span.id); });
+  if (other == findings.concurrent.end()) return false;
+  log_failure("nothing is pruned",
+              std::format("another cluster writes its group {} into this archive; give each cluster "
+                          "an archive of its own. If there is only one, restart its archivers",
+                          other->group));
+  return true;
+}
+
 void Archiver::on_planned(PruningPlan plan) {
+  if (std::exchange(kept_for_, plan.keep_for) == settings_.keep_for && kept_for_ != settings_.keep_for) {
+    seams_.log(LogLevel::warning,
+               "an archiver with a longer --keep-for has recently written into this archive; "
+               "that time applies until some minutes after it has stopped");
+  }
   pruning_notes_ = std::exchange(plan.notes, {});
   for (const Damage& damage : plan.damage) {
     lost_fulls_.insert(damage.path.substr(damage.path.find('/') + 1));

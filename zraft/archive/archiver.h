@@ -81,7 +81,8 @@ class Archiver {
   void back_up(const FollowedGroup& group, Backups& backups);
   void on_backed_up(raft::GroupId id, Full full, const Result<backup::Backup>& taken);
   void check_for_losses();
-  void on_losses_checked(const std::vector<Loss>& losses);
+  void on_losses_checked(const Findings& findings);
+  [[nodiscard]] bool check_for_second_cluster(const Findings& findings);
   void on_planned(PruningPlan plan);
   void end_pruning(const Result<>& how);
   [[nodiscard]] std::string why_behind(const FollowedGroup& group, const Backups& backups) const;
@@ -98,6 +99,7 @@ class Archiver {
   std::set<std::string> lost_fulls_;  // names of full backups that are missing or damaged
   bool has_checked_losses_ = false;   // a check for lost objects has completed since the start
   PruningNotes pruning_notes_;
+  Duration kept_for_ = settings_.keep_for;  // PruningPlan::keep_for of the last plan
   const Instant started_at_ = seams_.loop.now();
   const Date started_ = seams_.calendar();
   Instant next_pruning_;

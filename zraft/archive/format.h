@@ -71,6 +71,8 @@ struct Span {
 
   [[nodiscard]] bool has_ended() const { return ended != Date{}; }
   [[nodiscard]] bool has_dates_after(Date date) const { return date + clock_error_max < std::max(until, last_write); }
+  // True if the history has ended because the archiver's clock was set back.
+  [[nodiscard]] bool has_wrong_dates() const { return has_ended() && has_dates_after(ended); }
   static void list(auto& self, auto& fields) {
     fields(self.id, self.group_id, self.group, self.backend, self.after, self.last, self.fingerprint);
     fields(self.until, self.last_write, self.unbroken_after, self.term, self.epoch, self.ended);
@@ -98,11 +100,17 @@ struct Full {
   }
 };
 
-// Returns true if the group of `span` still ran after `full` was taken of another group. If both groups have the same
-// name, neither has replaced the other. They probably belong to two clusters that use the same archive.
-[[nodiscard]] inline bool ran_beside(const Span& span, const Full& full) {
-  return span.group_id != full.group_id && full.date + clock_error_max < span.until;
-}
+// A time in which a history was being archived: from one of its full backups to the end of its newest span.
+struct Period {
+  Date from;
+  Date until;
+
+  // If the periods of two histories with one name overlap, neither has replaced the other. They probably belong to two
+  // clusters that use the same archive.
+  [[nodiscard]] bool overlaps(const Period& other) const {
+    return from + clock_error_max < other.until && other.from + clock_error_max < until;
+  }
+};
 
 // Consecutive log entries of one group and one term, as a log object stores them.
 struct Piece {
@@ -130,7 +138,8 @@ struct Volume {
   // For how long the archiver received news of at least one group's log while this volume was open. Pruning measures
   // the retention time (`keep_for`) as the sum of these durations, not on the wall clock.
   Duration archived = {};
-  Date ends = {};  // when the volume ends; data that is read later goes into the next volume
+  Duration keep_for = {};  // the retention time of the archiver that writes the volume; 0 means for ever
+  Date ends = {};          // when the volume ends; data that is read later goes into the next volume
   // The pruning cutoff. Objects that are needed only to restore states before this date may be gone.
   Date kept_from = {};
   std::uint32_t objects = 0;  // number of log objects; an open volume may have more
@@ -146,6 +155,7 @@ struct Volume {
   static void list(auto& self, auto& fields) {
     fields(self.name, self.previous, self.cluster, self.archived, self.ends, self.kept_from);
     fields(self.objects, self.is_closed, self.spans, self.fulls);
+    fields.ending(self.keep_for, [](Duration time) { return time != Duration{}; });
   }
 };
 

@@ -101,6 +101,7 @@ LogFollower::LogFollower(const Seams& seams, Settings settings, const Volume& pa
   }
   for (const Span& span : past.spans) {
     if (!groups_.contains(span.id)) ended_.insert(span.id);
+    if (span.has_wrong_dates()) with_wrong_dates_.insert(span.id);
     // Mark the group's earlier histories as ended too. `past` may not list them, because they may have been pruned.
     raft::GroupId earlier = span.group_id;
     for (int count = 0; count < histories_max && earlier != span.id; ++count)
@@ -112,6 +113,11 @@ LogFollower::LogFollower(const Seams& seams, Settings settings, const Volume& pa
 raft::GroupId LogFollower::history_of(raft::GroupId group_id) const {
   while (ended_.contains(group_id)) group_id = history_after(group_id);
   return group_id;
+}
+
+bool LogFollower::owns(raft::GroupId id) const {
+  const auto found = groups_.find(id);
+  return (found != groups_.end() && !found->second.members.empty()) || with_wrong_dates_.contains(id);
 }
 
 std::map<std::string, std::string> LogFollower::silent_nodes() const {
@@ -257,6 +263,7 @@ void LogFollower::end(raft::GroupId id, const std::string& why) {
   seams_.log(LogLevel::info, std::format("group {} with the id {} has ended: {}", span.group, id.value, why));
   span.ended = seams_.calendar();
   ended_.insert(id);
+  if (span.has_wrong_dates()) with_wrong_dates_.insert(id);
   writer_.note(std::move(span), true);
 }
 
@@ -299,9 +306,20 @@ bool LogFollower::note_loss(raft::GroupId id, raft::Index last) {
   return true;
 }
 
+void LogFollower::note_archived(raft::GroupId id, raft::Index last) {
+  const auto found = groups_.find(id);
+  // An earlier note stays until the reads have confirmed or refuted it.
+  if (found == groups_.end() || found->second.span.last < found->second.archived) return;
+  found->second.archived = last;
+  found->second.archived_at = seams_.calendar();
+}
+
 void LogFollower::advance(FollowedGroup& group) {
   if (!group.has_begun || group.membership.voters.empty()) return;
   if (is_set_back(group)) return begin_next_history(group.span.id, highest_commit(group), "its log was set back");
+  if (group.span.last < group.archived && group.archived_at + clock_error_max < group.span.until) {
+    return begin_next_history(group.span.id, highest_commit(group), "the archive has entries that its log lacks");
+  }
   const Date confirmed = group.witness == raft::NodeId{} ? Date{} : ended_before(group, next(group.span.last));
   if (group.span.until < confirmed) {
     group.span.until = confirmed;

@@ -37,9 +37,11 @@ struct FollowedGroup {
     Date asked;
   };
 
-  Span span;               // `last` is the last entry that was read
-  bool has_begun = false;  // false until a leader is known, and with it the index at which to begin
-  Date reached = {};       // when the archiver's reads reached the entry `span.last`
+  Span span;                  // `last` is the last entry that was read
+  bool has_begun = false;     // false until a leader is known, and with it the index at which to begin
+  Date reached = {};          // when the archiver's reads reached the entry `span.last`
+  raft::Index archived = {};  // the highest index that any archiver had stored at `archived_at`
+  Date archived_at = {};
   std::map<raft::NodeId, Member> members = {};
   raft::NodeId witness = {};  // a member that is known to have the entries that were read; 0 if there is none
   raft::Membership membership = {};
@@ -79,7 +81,12 @@ class LogFollower {
   // Records that the archive has lost some entries up to `last`, so the group needs a new full backup. Returns false if
   // the group is unknown, or if these entries are being read again anyway.
   [[nodiscard]] bool note_loss(raft::GroupId id, raft::Index last);
+  // Records that some archiver has stored entries up to `last`. If the group turns out to lack them, they are from a
+  // copy of the group, and a new history begins.
+  void note_archived(raft::GroupId id, raft::Index last);
 
+  // Returns true if the history is known to be of this cluster: a node reports its group, or it has wrong dates.
+  [[nodiscard]] bool owns(raft::GroupId id) const;
   // The groups that are being read, by their current Span::id.
   [[nodiscard]] const std::map<raft::GroupId, FollowedGroup>& groups() const { return groups_; }
   // Returns the error text for each node whose last poll has failed, by address.
@@ -114,7 +121,8 @@ class LogFollower {
   // The Span::id values that are closed to new entries. If such a group reappears, it is archived under a new id,
   // because its log may be different.
   std::set<raft::GroupId> ended_;
-  std::deque<raft::GroupId> waiting_;  // the keys in `groups_` whose next read is queued
+  std::set<raft::GroupId> with_wrong_dates_;  // see Span::has_wrong_dates()
+  std::deque<raft::GroupId> waiting_;         // the keys in `groups_` whose next read is queued
   // The sum of the size limits of all reads in flight, by the address of the node.
   std::map<std::string, std::size_t> bytes_in_flight_;
   node::Lifetime lifetime_;

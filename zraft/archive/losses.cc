@@ -61,32 +61,29 @@ Result<> add_complete_spans(ObjectStore& store, const Volume& volume, Volume& al
   return {};
 }
 
-// Reports each group that has the name of a group in `fulls`, and ran at the same time. Compares with the group's
-// oldest known backup, from `oldest`, because the newest backup may be later than the other archiver's last index.
-void find_rivals(const Volume& all, const std::vector<Full>& fulls, const std::map<raft::GroupId, Full>& oldest,
-                 std::vector<Loss>& losses) {
-  const std::vector<Span> ends = all.ends_of_groups().spans;
+// `first_backups` has the date of each history's oldest known backup.
+std::vector<Span> find_concurrent(const std::vector<Span>& ends, const std::vector<Full>& fulls,
+                                  const std::map<raft::GroupId, Date>& first_backups) {
+  const auto period_of = [&first_backups](const Span& span) { return Period{first_backups.at(span.id), span.until}; };
   std::multimap<std::string, const Span*> by_name;
-  for (const Span& span : ends) by_name.emplace(span.group, &span);
+  for (const Span& span : ends) {
+    if (first_backups.contains(span.id)) by_name.emplace(span.group, &span);
+  }
+  std::vector<Span> concurrent;
   for (const Full& full : fulls) {
     const auto own = std::ranges::lower_bound(ends, full.id, {}, &Span::id);
-    if (own == ends.end() || own->id != full.id) continue;
-    for (auto [other, end] = by_name.equal_range(own->group); other != end; ++other) {
-      if (!ran_beside(*other->second, oldest.at(full.id))) continue;
-      losses.push_back({.kind = Loss::Kind::rival,
-                        .full = full,
-                        .rival = other->second->id,
-                        .text = std::format("another cluster writes its group {} into this archive; give each cluster "
-                                            "an archive of its own",
-                                            own->group)});
+    if (own == ends.end() || own->id != full.id || !first_backups.contains(full.id)) continue;
+    for (auto [at, end] = by_name.equal_range(own->group); at != end; ++at) {
+      const Span& other = *at->second;
+      if (other.id != own->id && period_of(other).overlaps(period_of(*own))) concurrent.push_back(other);
     }
   }
+  return concurrent;
 }
 
 }  // namespace
 
-Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
-                                      Date read_before) {
+Result<Findings> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since, Date read_before) {
   std::vector<Loss> losses;
   const Result<> found = find_lost_fulls(store, fulls, read_before, losses);
   auto names = found ? list_volumes(store) : fail(found);
@@ -95,17 +92,15 @@ Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full
     return start_of_volume(name).value_or(Date{}) + volume_time_max < logs_since;
   });
   Volume all;
-  std::map<raft::GroupId, Full> oldest;
-  for (const Full& full : fulls) oldest.emplace(full.id, full);
+  std::map<raft::GroupId, Date> first_backups;
   const Result<> read = visit_volumes(store, *names, [&](const Volume& one) {
     for (const Full& full : one.fulls) {
-      const auto known = oldest.find(full.id);
-      if (known != oldest.end() && full.date < known->second.date) known->second = full;
+      Date& first = first_backups.try_emplace(full.id, full.date).first->second;
+      first = std::min(first, full.date);
     }
     return add_complete_spans(store, one, all);
   });
   if (!read) return fail(read);
-  find_rivals(all, fulls, oldest, losses);
   for (const Full& full : fulls) {
     const auto spans = std::ranges::equal_range(all.spans, full.id, {}, &Span::id);
     if (spans.empty() || spans.back().after <= full.index || full.index < spans.back().unbroken_after) continue;
@@ -117,7 +112,9 @@ Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full
                       .text = std::format("entries of {} up to {} are missing; `zraft backup inspect` names the object",
                                           spans.back().group, spans.back().after.value)});
   }
-  return losses;
+  std::vector<Span> ends = all.ends_of_groups().spans;
+  std::vector<Span> concurrent = find_concurrent(ends, fulls, first_backups);
+  return Findings{.losses = std::move(losses), .ends = std::move(ends), .concurrent = std::move(concurrent)};
 }
 
 }  // namespace zraft::archive

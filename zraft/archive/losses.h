@@ -16,19 +16,23 @@ struct Loss {
     backup,    // `full` is lost
     entries,   // entries after `full` are lost
     replaced,  // another archiver has pruned the backup in favour of `full`, which is later
-    rival,     // nothing is lost yet, but the archive also gets another group with the name of the group of `full`
   };
   Kind kind = {};
   Full full;
-  raft::Index last = {};     // index of the last lost entry
-  raft::GroupId rival = {};  // the Span::id of the other group with the same name
+  raft::Index last = {};  // index of the last lost entry
   std::string text = {};
 };
 
+struct Findings {
+  std::vector<Loss> losses;
+  std::vector<Span> ends;  // the newest span of each history that has not ended, from all archivers
+  // Those of `ends` that have the name of a checked history, and were archived at the same time (see Period).
+  std::vector<Span> concurrent;
+};
+
 // Checks that the backups `fulls` exist, and that the volumes since `logs_since` have all their log objects. Also
-// verifies the contents of backups older than `read_before`, and reports other running groups with the same names.
-// Blocks. Errors: unsupported, and those of the store.
-[[nodiscard]] Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
-                                                    Date read_before);
+// verifies the contents of backups older than `read_before`. Blocks. Errors: unsupported, and those of the store.
+[[nodiscard]] Result<Findings> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
+                                           Date read_before);
 
 }  // namespace zraft::archive

@@ -101,6 +101,18 @@ Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Mo
   return static_cast<std::size_t>(intact[low - 1] - chain.fulls.data()) + 1;
 }
 
+bool ran_at_the_same_time(const std::vector<History>& histories) {
+  std::vector<Period> periods;
+  for (const History& history : histories) {
+    const auto chain = std::ranges::find_if(history.chains, [](const Chain& one) { return !one.fulls.empty(); });
+    if (chain == history.chains.end() || history.newest().has_wrong_dates()) continue;
+    const Period period{.from = chain->fulls.front().date, .until = history.newest().until};
+    if (std::ranges::any_of(periods, [&period](const Period& other) { return period.overlaps(other); })) return true;
+    periods.push_back(period);
+  }
+  return false;
+}
+
 Found found_in(const Chain& chain, std::size_t bases, Moment end) {
   return {.chain = chain.span,
           .bases = {chain.fulls.rend() - static_cast<std::ptrdiff_t>(bases), chain.fulls.rend()},
@@ -122,13 +134,6 @@ Result<Found> find_newest(const Catalog& catalog, const std::vector<History>& hi
     return fail(Code::not_found, std::format("the archive has no full backup for the newest state of {}, at index {}. "
                                              "Wait for the archiver, or choose a moment with --index or --at. {}",
                                              chain.span.group, chain.span.last.value, ranges_of(histories, wanted)));
-  }
-  const auto has_backup = [](const Chain& one) { return !one.fulls.empty(); };
-  const Full& first = std::ranges::find_if(histories.back().chains, has_backup)->fulls.front();
-  if (std::ranges::any_of(histories, [&first](const History& one) { return ran_beside(one.newest(), first); })) {
-    return fail(Code::conflict, std::format("several groups {} ran at the same time, perhaps in different clusters; "
-                                            "choose one with --id. {}",
-                                            chain.span.group, ranges_of(histories, wanted)));
   }
   Found found = found_in(chain, chain.fulls.size(), chain.span.last);
   if (!catalog.damage.empty())
@@ -165,8 +170,7 @@ Result<Found> find_in(ObjectStore& store, const std::vector<History>& histories,
       if (!bases) return fail(bases);
       if (*bases == 0) continue;
       found.push_back(found_in(chain, *bases, moment));
-      const Span& end = history.newest();
-      has_wrong_dates = has_wrong_dates || (end.has_ended() && end.has_dates_after(end.ended));
+      has_wrong_dates = has_wrong_dates || history.newest().has_wrong_dates();
       break;
     }
   }
@@ -225,6 +229,10 @@ Result<Found> find_moment(ObjectStore& store, const Catalog& catalog, const Want
     std::erase_if(histories, [&wanted](const History& one) { return wanted.id && one.newest().id != *wanted.id; });
     if (histories.empty()) {
       found = fail(Code::not_found, "the archive has no such group with this id. " + ranges_of(*named, wanted));
+    } else if (ran_at_the_same_time(histories)) {
+      found = fail(Code::conflict, std::format("several groups {} ran at the same time, perhaps in different clusters; "
+                                               "choose one with --id. {}",
+                                               histories.back().newest().group, ranges_of(histories, wanted)));
     } else {
       found = std::holds_alternative<Newest>(wanted.moment) ? find_newest(catalog, histories, wanted)
                                                             : find_in(store, histories, wanted);

@@ -12,6 +12,16 @@
 namespace zraft::archive {
 namespace {
 
+// An archiver that hears of a group rewrites its index at least once a minute.
+constexpr Duration archiver_silence_max = Duration::seconds(180);
+
+bool is_recently_written(const Volume& volume, Date now) {
+  const Date start = start_of_volume(volume.name).value_or(Date{});
+  Date newest = start;
+  for (const Span& span : volume.spans) newest = std::max(newest, span.until);
+  return now - archiver_silence_max < newest && start < now + archiver_silence_max;
+}
+
 Result<> remove_volume(ObjectStore& store, const std::string& volume) {
   const auto listed = store.list(log_path(volume));
   if (!listed) return fail(listed);
@@ -31,11 +41,12 @@ Result<> remove_volume(ObjectStore& store, const std::string& volume) {
 
 // Returns the date that lies `keep_for` in the past, counting only the time in which an archiver was receiving data
 // (Volume::archived). Time in which two archivers ran counts once. Returns 0 if the volumes cover less than `keep_for`.
-Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, Duration keep_for,
-                         const PruningNotes& known, PruningNotes& notes) {
+// First raises the `keep_for` of the plan to that of the running archivers.
+Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, const PruningNotes& known,
+                         PruningPlan& plan) {
   std::vector<std::pair<Date, Date>> ends_and_starts;
   const auto add = [&](const std::string& name, Duration archived, bool has_ended) {
-    if (has_ended) notes.archived[name] = archived;
+    if (has_ended) plan.notes.archived[name] = archived;
     const Date start = start_of_volume(name).value_or(Date{});
     ends_and_starts.emplace_back(start + archived, start);
   };
@@ -44,10 +55,15 @@ Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& nam
     known.archived.contains(name) ? add(name, known.archived.at(name), true) : unknown.push_back(name);
   }
   const Result<> read = visit_volumes(store, unknown, [&](const Volume& volume) {
-    add(volume.name, volume.archived, volume.is_closed || volume.ends + volume_time_max < now);
+    const bool is_recent = is_recently_written(volume, now);
+    const bool keeps_longer = volume.keep_for == Duration{} || plan.keep_for < volume.keep_for;
+    if (is_recent && keeps_longer && plan.keep_for != Duration{}) plan.keep_for = volume.keep_for;
+    add(volume.name, volume.archived, !is_recent && (volume.is_closed || volume.ends + volume_time_max < now));
     return Result<>();
   });
   if (!read) return fail(read);
+  Duration keep_for = plan.keep_for;
+  if (keep_for == Duration{}) return Date{};
   std::ranges::sort(ends_and_starts, std::greater());
   Date reached = now;
   for (const auto& [end, start] : ends_and_starts) {
@@ -62,12 +78,15 @@ Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& nam
 }  // namespace
 
 Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for, const PruningNotes& notes) {
-  PruningPlan plan;
+  PruningPlan plan{.cutoff = {}, .keep_for = keep_for};
   auto names = list_volumes(store);
-  const Result<Date> found = names ? find_cutoff(store, *names, now, keep_for, notes, plan.notes) : fail(names);
+  const Result<Date> found = names ? find_cutoff(store, *names, now, notes, plan) : fail(names);
   if (!found) return fail(found);
   const Date cutoff = plan.cutoff = *found;
-  std::erase_if(*names, [cutoff](const std::string& name) { return cutoff < start_of_volume(name).value_or(Date{}); });
+  std::erase_if(*names, [cutoff, now](const std::string& name) {
+    const Date start = start_of_volume(name).value_or(Date{});
+    return cutoff + volume_time_max < start && start < now + clock_error_max;
+  });
   const Result<Catalog> old = read_volumes(store, *names);
   const auto listed = old ? store.list(full_folder) : fail(old);
   if (!listed) return fail(listed);

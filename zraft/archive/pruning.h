@@ -26,6 +26,7 @@ struct PruningNotes {
 
 struct PruningPlan {
   Date cutoff;
+  Duration keep_for;  // the retention time that the plan observes; 0 means for ever
   PruningNotes notes = {};
   std::vector<std::string> fulls = {};    // names of the full backups to remove
   std::vector<std::string> volumes = {};  // names of the volumes to remove
@@ -36,7 +37,7 @@ struct PruningPlan {
 
 // Decides what to remove. Only the time in which an archiver was receiving data (Volume::archived) counts towards
 // `keep_for`. So nothing expires while the cluster is lost or the archiver is stopped, or because the clock jumps
-// forward.
+// forward. If another archiver with a longer `keep_for` has written in the last few minutes, that one applies.
 [[nodiscard]] Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for,
                                                const PruningNotes& notes);
 [[nodiscard]] Result<> prune(ObjectStore& store, const PruningPlan& plan);

@@ -36,6 +36,12 @@ Retention::Retention(const std::vector<Volume>& volumes, Date cutoff) : cutoff_(
     }
   }
   std::set<raft::GroupId> in_kept_volumes;
+  // A later volume can mention an ended group if its archiver could not reach the nodes, or had a wrong clock.
+  for (const Volume& volume : volumes) {
+    for (const Span& span : volume.spans) {
+      if (cutoff <= volume.ends && expired_.contains(span.id)) in_kept_volumes.insert(span.id);
+    }
+  }
   for (const Volume& volume : old) {
     const auto ends_kept_group = [&](const Span& span) {
       return span.has_ended() && in_kept_volumes.contains(span.id);

@@ -7,9 +7,9 @@
 //    and the entries up to the base, are not needed.
 // 2. So the newest state of a group stays for ever. But if the group ended before the cutoff, nothing of it is needed.
 // 3. A volume is not needed if it ended before the cutoff, and has no needed entry. Two kinds stay anyway: the last
-//    volume that lists a base, and a volume that records the end of a group that an earlier kept volume mentions.
+//    volume that lists a base, and a volume that records the end of a group that another kept volume mentions.
 //
-// The result depends only on the volumes that began before the cutoff, and does not change while pruning removes some.
+// The result does not change while pruning removes volumes.
 #pragma once
 
 #include <map>
@@ -23,7 +23,8 @@ namespace zraft::archive {
 
 class Retention {
  public:
-  // `volumes` is sorted by name. Those that began after the cutoff may be left out.
+  // `volumes` is sorted by name. Those that began more than volume_time_max after the cutoff may be left out, unless
+  // their date is in the future: these were written before the clock was set back.
   Retention(const std::vector<Volume>& volumes, Date cutoff);
 
   [[nodiscard]] bool keeps(const Volume& volume) const { return !unneeded_.contains(volume.name); }

@@ -95,7 +95,7 @@ void VolumeWriter::work() {
     volume_.is_closed = true;
     return write_index();
   }
-  if (after_index_ != nullptr || (has_changed_ && index_due_ <= now)) return write_index();
+  if (after_index_ != nullptr || (has_changed_ && std::min(index_due_, urgent_due_) <= now)) return write_index();
   if (!next_.pieces.empty() && (next_object_ <= now || !has_room())) write_log_object();
 }
 
@@ -105,13 +105,14 @@ void VolumeWriter::begin_volume() {
   next.name = new_volume_name(now, static_cast<std::uint32_t>(random_.next()));
   next.previous = volume_.name;
   next.cluster = volume_.cluster;
+  next.keep_for = settings_.keep_for;
   next.ends = now + settings_.volume_time;
   next.kept_from = volume_.kept_from;
   volume_ = std::move(next);
   volume_bytes_ = 0;
   is_ending_ = false;
   has_changed_ = true;
-  index_due_ = {};
+  urgent_due_ = {};
 }
 
 // Takes the pieces for one log object, and leaves the rest in `next_`. Reads that were in flight may have added more
@@ -143,9 +144,7 @@ void VolumeWriter::write_log_object() {
       std::make_shared<std::function<Bytes()>>([object = std::move(object)] { return encode(object); }), [this, batch] {
         ++volume_.objects;
         idle_pause_ = settings_.interval * 2;
-        if (index_due_ != Instant{}) {
-          index_due_ = std::min(seams_.loop.now() + idle_pause_, indexed_at_ + busy_index_pause);
-        }
+        index_due_ = std::min(seams_.loop.now() + idle_pause_, indexed_at_ + busy_index_pause);
         take_over(std::move(*batch));
       });
   callbacks_.on_room();
@@ -157,6 +156,7 @@ void VolumeWriter::write_index() {
   idle_pause_ =
       std::clamp(idle_pause_ * 4, std::min(settings_.interval * 2, idle_index_pause_max), idle_index_pause_max);
   index_due_ = indexed_at_ + idle_pause_;
+  urgent_due_ = Instant::never();
   const std::size_t unindexed = next_.fulls.size();
   const std::size_t indexed = unindexed_.size() - unindexed;
   put(index_path(volume_.name), std::make_shared<std::function<Bytes()>>([volume = volume_] { return encode(volume); }),
@@ -178,7 +178,7 @@ void VolumeWriter::take_over(Batch batch) {
     const Duration passed = seams_.loop.now() - std::exchange(heard_at_, seams_.loop.now());
     volume_.archived = volume_.archived + std::min(passed, settings_.interval + silence_max);
   }
-  if (batch.is_urgent) index_due_ = std::min(index_due_, indexed_at_ + settings_.interval / 4);
+  if (batch.is_urgent) urgent_due_ = std::min(urgent_due_, indexed_at_ + settings_.interval / 4);
   for (Piece& piece : batch.pieces) volume_.add(std::move(piece.span));
   for (auto& [id, span] : batch.notes) volume_.add(std::move(span));
   for (Full& full : batch.fulls) volume_.fulls.push_back(std::move(full));

@@ -22,6 +22,7 @@ class VolumeWriter {
   struct Settings {
     Duration interval;     // time between two log objects, unless an object is full earlier
     Duration volume_time;  // how long one volume stays open; at most volume_time_max
+    Duration keep_for;     // for Volume::keep_for
   };
   struct Callbacks {
     std::function<void()> on_room;
@@ -84,6 +85,7 @@ class VolumeWriter {
   bool is_ending_ = false;
   Instant next_object_;  // earliest time for the next log object
   Instant index_due_;    // when to rewrite the index, if the volume has changed
+  Instant urgent_due_;   // an earlier time for that, after an urgent change
   Duration idle_pause_;  // time between two index writes while no entries arrive
   Instant indexed_at_;
   bool has_changed_ = false;  // true if `volume_` has changed since its index was last written
