@@ -11,6 +11,7 @@
 
 #include "test/host/host_world.h"
 #include "zraft/etcd/cluster/membership_edit.h"
+#include "zraft/etcd/group/statuses.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/raft/lineage.h"
@@ -148,9 +149,10 @@ class Cluster {
     while (!result) run_ms(10);
     return *result;
   }
-  void grow() {
+  void grow(bool is_learner = false) {
     const std::size_t n = nodes.size();
-    const Member member{.id = 100 + n, .peer_urls = {"http://" + name_of(n) + ":1"}};
+    Member member{.id = 100 + n, .peer_urls = {"http://" + name_of(n) + ":1"}};
+    member.is_learner = is_learner;
     ASSERT_TRUE(edit([&](const auto& leader) { return with_added(leader, member, {.is_strict = false}); }));
     settings_.initial_cluster += name_of(n) + "=" + member.peer_urls.front() + ",";
     settings_.initial_state = ClusterSettings::State::existing;
@@ -302,6 +304,19 @@ TEST(MemberReconciler, ChangesOfMembersReachALeaderThatHasMoved) {
   EXPECT_EQ(cluster.nodes[0].host->told(net::Propose{"kv", encode(kv::Command(kv::Put{"k", "v"}))}).leader, "n2@n2:2");
   EXPECT_TRUE(
       cluster.edit([moved](const auto& leader) { return with_peer_urls(leader, moved.value, {"http://n2:2"}); }));
+}
+
+TEST(MemberReconciler, APromotionWaitsBrieflyForTheLearner) {
+  for (const std::int64_t late_ms : {300, 3'000}) {
+    Cluster cluster(1, 3);
+    ASSERT_TRUE(cluster.becomes_ready());
+    cluster.grow(/*is_learner=*/true);
+    HostWorld& learner = *cluster.nodes[1].host;
+    learner.world.pause(learner.id, Duration::milliseconds(late_ms));
+    for (int n = 0; n < 5; ++n) ASSERT_TRUE(cluster.put("key"));
+    const Changed promoted = cluster.edit([](const auto& leader) { return with_promoted(leader, 101, {}); });
+    EXPECT_EQ(promoted.error_or(Status()).text, late_ms == 300 ? "" : statuses::learner_not_ready.text);
+  }
 }
 
 TEST(MemberReconciler, ALeaderThatStopsDoesNotHandOverToANodeThatHasJustStopped) {

@@ -14,6 +14,9 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration pause_of_edit = Duration::milliseconds(20);
+// A learner serves clients before the leader has its acknowledgement, and scripts promote it at that moment. So a
+// promotion is refused only after this time, or after half of the caller's time.
+constexpr Duration learner_wait_max = Duration::seconds(1);
 
 class Editing : public std::enable_shared_from_this<Editing> {
  public:
@@ -43,6 +46,10 @@ class Editing : public std::enable_shared_from_this<Editing> {
   void change(const std::string& address, const net::PeerStatus& leader) {
     if (leader.membership.is_joint() || leader.commit < leader.membership_index) return retry_later();
     Changed wanted = edit_.change(leader, was_sent_);
+    if (!wanted && wanted.error().text == statuses::learner_not_ready.text &&
+        loop_.now() + pause_of_edit < awaits_learner_until_) {
+      return retry_later();
+    }
     if (wanted && edit_.admit) {
       return std::exchange(edit_.admit, nullptr)([self = shared_from_this()](const Status& may) {
         may.code == Status::Code::ok ? self->attempt() : self->done_(std::unexpected(may));
@@ -73,6 +80,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
   client::AsyncClient& client_;
   MembershipEdit edit_;
   MoveOnlyFunction<void(Changed)> done_;
+  const Instant awaits_learner_until_ = loop_.now() + std::min(learner_wait_max, (edit_.deadline - loop_.now()) / 2);
   bool was_sent_ = false;
 };
 
