@@ -308,7 +308,7 @@ bool LogFollower::note_loss(raft::GroupId id, raft::Index last) {
 
 void LogFollower::note_archived(raft::GroupId id, raft::Index last) {
   const auto found = groups_.find(id);
-  // An earlier note stays until the reads have confirmed or refuted it.
+  // Keep the earlier `archived` index until the reads reach it, so that advance() can find that the log is shorter.
   if (found == groups_.end() || found->second.span.last < found->second.archived) return;
   found->second.archived = last;
   found->second.archived_at = seams_.calendar();

@@ -61,7 +61,7 @@ Result<> add_complete_spans(ObjectStore& store, const Volume& volume, Volume& al
   return {};
 }
 
-// `first_backups` has the date of each history's oldest known backup.
+// Computes Findings::concurrent. `first_backups` maps each Span::id to the date of its oldest known full backup.
 std::vector<Span> find_concurrent(const std::vector<Span>& ends, const std::vector<Full>& fulls,
                                   const std::map<raft::GroupId, Date>& first_backups) {
   const auto period_of = [&first_backups](const Span& span) { return Period{first_backups.at(span.id), span.until}; };

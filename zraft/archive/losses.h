@@ -26,7 +26,7 @@ struct Loss {
 struct Findings {
   std::vector<Loss> losses;
   std::vector<Span> ends;  // the newest span of each history that has not ended, from all archivers
-  // Those of `ends` that have the name of a checked history, and were archived at the same time (see Period).
+  // The spans in `ends` that ran at the same time as another group with the same name and a backup in `fulls`.
   std::vector<Span> concurrent;
 };
 

@@ -12,7 +12,7 @@
 namespace zraft::archive {
 namespace {
 
-// An archiver that hears of a group rewrites its index at least once a minute.
+// An archiver counts as running if its index is newer than this. While nodes answer, it normally writes one a minute.
 constexpr Duration archiver_silence_max = Duration::seconds(180);
 
 bool is_recently_written(const Volume& volume, Date now) {
@@ -41,7 +41,7 @@ Result<> remove_volume(ObjectStore& store, const std::string& volume) {
 
 // Returns the date that lies `keep_for` in the past, counting only the time in which an archiver was receiving data
 // (Volume::archived). Time in which two archivers ran counts once. Returns 0 if the volumes cover less than `keep_for`.
-// First raises the `keep_for` of the plan to that of the running archivers.
+// Uses the longest `keep_for` of all running archivers, and stores that value in `plan.keep_for`.
 Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, const PruningNotes& known,
                          PruningPlan& plan) {
   std::vector<std::pair<Date, Date>> ends_and_starts;

@@ -37,7 +37,7 @@ struct PruningPlan {
 
 // Decides what to remove. Only the time in which an archiver was receiving data (Volume::archived) counts towards
 // `keep_for`. So nothing expires while the cluster is lost or the archiver is stopped, or because the clock jumps
-// forward. If another archiver with a longer `keep_for` has written in the last few minutes, that one applies.
+// forward. If another running archiver has a longer `keep_for`, the longer time applies.
 [[nodiscard]] Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for,
                                                const PruningNotes& notes);
 [[nodiscard]] Result<> prune(ObjectStore& store, const PruningPlan& plan);

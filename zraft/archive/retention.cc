@@ -36,7 +36,8 @@ Retention::Retention(const std::vector<Volume>& volumes, Date cutoff) : cutoff_(
     }
   }
   std::set<raft::GroupId> in_kept_volumes;
-  // A later volume can mention an ended group if its archiver could not reach the nodes, or had a wrong clock.
+  // An archiver that was cut off from the nodes, or had a wrong clock, may list a group in volumes after the group's
+  // end. The volume that records the end must then stay, or the group would seem to run, with its backup missing.
   for (const Volume& volume : volumes) {
     for (const Span& span : volume.spans) {
       if (cutoff <= volume.ends && expired_.contains(span.id)) in_kept_volumes.insert(span.id);

@@ -7,9 +7,9 @@
 //    and the entries up to the base, are not needed.
 // 2. So the newest state of a group stays for ever. But if the group ended before the cutoff, nothing of it is needed.
 // 3. A volume is not needed if it ended before the cutoff, and has no needed entry. Two kinds stay anyway: the last
-//    volume that lists a base, and a volume that records the end of a group that another kept volume mentions.
+//    volume that lists a base, and the volume that records a group's end while another kept volume lists that group.
 //
-// The result does not change while pruning removes volumes.
+// Removing unneeded volumes does not change which objects are needed, so readers can run during pruning.
 #pragma once
 
 #include <map>

@@ -85,7 +85,7 @@ class VolumeWriter {
   bool is_ending_ = false;
   Instant next_object_;  // earliest time for the next log object
   Instant index_due_;    // when to rewrite the index, if the volume has changed
-  Instant urgent_due_;   // an earlier time for that, after an urgent change
+  Instant urgent_due_;   // when to rewrite the index after an urgent change; never() if there is none
   Duration idle_pause_;  // time between two index writes while no entries arrive
   Instant indexed_at_;
   bool has_changed_ = false;  // true if `volume_` has changed since its index was last written

@@ -14,8 +14,8 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration pause_of_edit = Duration::milliseconds(20);
-// A learner serves clients before the leader has its acknowledgement, and scripts promote it at that moment. So a
-// promotion is refused only after this time, or after half of the caller's time.
+// How long a promotion waits for the learner to catch up; at most half of the time until the request's deadline. A new
+// learner reports that it is ready before the leader's match index for it is current, and scripts promote it at once.
 constexpr Duration learner_wait_max = Duration::seconds(1);
 
 class Editing : public std::enable_shared_from_this<Editing> {

@@ -187,7 +187,7 @@ class VersionedMap {
     ChangeLog::Sizes sizes = {};
     // The revision of the latest compaction for which free_replaced() has begun to free overwritten values.
     kv::Revision freeing_revision = -1;
-    // How many changes of that revision free_replaced() has passed. Nullopt if it has finished.
+    // The number of changes in `freeing_revision` that free_replaced() has processed. Nullopt when all are done.
     std::optional<std::size_t> freeing_progress = {};
   };
 
