@@ -655,6 +655,24 @@ TEST(Archive, OfTwoClustersPrunesNothingAndDoesNotGuessWhichIsMeant) {
   EXPECT_TRUE(world.restore({.group = "kv", .id = id, .moment = early}));
 }
 
+TEST(Archive, ObservesTheRetentionTimeOfAnArchiverWithTheLongestInterval) {
+  ArchiveWorld world;
+  world.start_archiver();
+  world.write(3, one_second);
+  const raft::Index early = world.ledger.rbegin()->first;
+  world.stop_archiver();
+  world.settings.interval = one_second * 60;
+  world.start_archiver();
+  world.run(one_second * 2);
+  world.settings.interval = one_second;
+  world.settings.full_every = one_second * 10;
+  world.settings.keep_for = one_second * 40;
+  world.start_archiver(1);
+  world.write(8, one_second * 25);
+  world.run(one_second * 200);
+  EXPECT_TRUE(world.restore({.group = "kv", .moment = early}));
+}
+
 TEST(Archive, GivesACopyOfTheClusterAHistoryOfItsOwn) {
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE(seed);

@@ -12,7 +12,8 @@
 namespace zraft::archive {
 namespace {
 
-// An archiver counts as running if its index is newer than this. While nodes answer, it normally writes one a minute.
+// An archiver counts as running if its index is newer than this. While nodes answer, it writes at least one a minute,
+// because ArchiverSettings::interval is at most a minute too.
 constexpr Duration archiver_silence_max = Duration::seconds(180);
 
 bool is_recently_written(const Volume& volume, Date now) {
@@ -39,16 +40,26 @@ Result<> remove_volume(ObjectStore& store, const std::string& volume) {
   return done ? store.remove(index_path(volume)) : done;
 }
 
-// Returns the date that lies `keep_for` in the past, counting only the time in which an archiver was receiving data
-// (Volume::archived). Time in which two archivers ran counts once. Returns 0 if the volumes cover less than `keep_for`.
-// Uses the longest `keep_for` of all running archivers, and stores that value in `plan.keep_for`.
-Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, const PruningNotes& known,
-                         PruningPlan& plan) {
-  std::vector<std::pair<Date, Date>> ends_and_starts;
-  const auto add = [&](const std::string& name, Duration archived, bool has_ended) {
-    if (has_ended) plan.notes.archived[name] = archived;
+// Returns the longer of two retention times, where 0 means for ever.
+Duration longer_of(Duration one, Duration other) {
+  return one == Duration{} || other == Duration{} ? Duration{} : std::max(one, other);
+}
+
+// What the indexes of all volumes say about the retention.
+struct Survey {
+  Duration keep_for;                                        // the longest retention time of the running archivers
+  std::vector<std::pair<Date, Date>> ends_and_starts = {};  // for each volume, the time that Volume::archived covers
+  PruningNotes notes = {};                                  // for the next plan
+};
+
+// Reads the index of each volume in `names`, unless `known` shows that the volume has ended.
+Result<Survey> survey_volumes(ObjectStore& store, const std::vector<std::string>& names, Date now,
+                              Duration own_keep_for, const PruningNotes& known) {
+  Survey survey{.keep_for = own_keep_for};
+  const auto add = [&survey](const std::string& name, Duration archived, bool has_ended) {
+    if (has_ended) survey.notes.archived[name] = archived;
     const Date start = start_of_volume(name).value_or(Date{});
-    ends_and_starts.emplace_back(start + archived, start);
+    survey.ends_and_starts.emplace_back(start + archived, start);
   };
   std::vector<std::string> unknown;
   for (const std::string& name : names) {
@@ -56,14 +67,18 @@ Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& nam
   }
   const Result<> read = visit_volumes(store, unknown, [&](const Volume& volume) {
     const bool is_recent = is_recently_written(volume, now);
-    const bool keeps_longer = volume.keep_for == Duration{} || plan.keep_for < volume.keep_for;
-    if (is_recent && keeps_longer && plan.keep_for != Duration{}) plan.keep_for = volume.keep_for;
+    if (is_recent) survey.keep_for = longer_of(survey.keep_for, volume.keep_for);
     add(volume.name, volume.archived, !is_recent && (volume.is_closed || volume.ends + volume_time_max < now));
     return Result<>();
   });
   if (!read) return fail(read);
-  Duration keep_for = plan.keep_for;
-  if (keep_for == Duration{}) return Date{};
+  return survey;
+}
+
+// Returns the date that lies `keep_for` in the past, counting only the time in which an archiver was receiving data.
+// Time in which two archivers ran counts once. Returns 0 if `keep_for` is 0, or if the volumes cover less time.
+Date find_cutoff(std::vector<std::pair<Date, Date>> ends_and_starts, Date now, Duration keep_for) {
+  if (keep_for == Duration{}) return {};
   std::ranges::sort(ends_and_starts, std::greater());
   Date reached = now;
   for (const auto& [end, start] : ends_and_starts) {
@@ -72,17 +87,17 @@ Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& nam
     if (keep_for <= reached - start) return reached - keep_for;
     keep_for = keep_for - (std::exchange(reached, start) - start);
   }
-  return Date{};
+  return {};
 }
 
 }  // namespace
 
 Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for, const PruningNotes& notes) {
-  PruningPlan plan{.cutoff = {}, .keep_for = keep_for};
   auto names = list_volumes(store);
-  const Result<Date> found = names ? find_cutoff(store, *names, now, notes, plan) : fail(names);
-  if (!found) return fail(found);
-  const Date cutoff = plan.cutoff = *found;
+  Result<Survey> survey = names ? survey_volumes(store, *names, now, keep_for, notes) : fail(names);
+  if (!survey) return fail(survey);
+  const Date cutoff = find_cutoff(std::move(survey->ends_and_starts), now, survey->keep_for);
+  PruningPlan plan{.cutoff = cutoff, .keep_for = survey->keep_for, .notes = std::move(survey->notes)};
   std::erase_if(*names, [cutoff, now](const std::string& name) {
     const Date start = start_of_volume(name).value_or(Date{});
     return cutoff + volume_time_max < start && start < now + clock_error_max;
