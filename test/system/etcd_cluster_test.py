@@ -11,6 +11,7 @@ import re
 import shutil
 import socket
 import subprocess
+import time
 import unittest
 
 import wait
@@ -136,11 +137,13 @@ class EtcdClusterTest(SystemTest):
         second = Member("second", self.place)
         self.nodes.append(second)
         added = first.ask("member", "add", "second", "--learner", "--peer-urls", second.peer_url)["member"]["ID"]
+        asked_at = time.monotonic()
         self.assertIn("in sync with leader", first.run("member", "promote", f"{added:x}").stderr)
+        self.assertGreater(time.monotonic() - asked_at, 0.9, "the promotion did not wait for the learner")
         second.flags = [f"{first.flags[0]},second={second.peer_url}", "--initial-cluster-state=existing"]
         self.start_all([second])
 
-        def promote():  # as in etcd, a learner may be ready before the leader has its acknowledgement
+        def promote():  # on a busy machine, the learner may need longer than one call waits
             ran = first.run("member", "promote", f"{added:x}", "-w", "simple")
             return "in sync with leader" not in ran.stderr and ran.stdout + ran.stderr
 

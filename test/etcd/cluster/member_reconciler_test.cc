@@ -137,14 +137,15 @@ class Cluster {
            std::holds_alternative<kv::Found>(*kv::decode_answer(std::get<net::Data>(reply.body).data));
   }
   // Changes the members as a front end on the first node would.
-  Changed edit(const std::function<Changed(const net::PeerStatus&)>& change) {
+  Changed edit(const std::function<Changed(const net::PeerStatus&)>& change, std::optional<Status> transient = {}) {
     HostWorld& host = *nodes[0].host;
     client::AsyncClient client(host.loop(), host.network(), {.hosts = {"n1:1"}, .group = "kv"}, random.fork());
     std::optional<Changed> result;
     edit_membership(host.loop(), client,
                     {.address = "n1:1",
                      .deadline = host.loop().now() + Duration::seconds(5),
-                     .change = [&change](const net::PeerStatus& leader, bool) { return change(leader); }},
+                     .change = [&change](const net::PeerStatus& leader, bool) { return change(leader); },
+                     .transient_error = std::move(transient)},
                     [&result](Changed changed) { result = std::move(changed); });
     while (!result) run_ms(10);
     return *result;
@@ -314,7 +315,8 @@ TEST(MemberReconciler, APromotionWaitsBrieflyForTheLearner) {
     HostWorld& learner = *cluster.nodes[1].host;
     learner.world.pause(learner.id, Duration::milliseconds(late_ms));
     for (int n = 0; n < 5; ++n) ASSERT_TRUE(cluster.put("key"));
-    const Changed promoted = cluster.edit([](const auto& leader) { return with_promoted(leader, 101, {}); });
+    const Changed promoted =
+        cluster.edit([](const auto& leader) { return with_promoted(leader, 101, {}); }, statuses::learner_not_ready);
     EXPECT_EQ(promoted.error_or(Status()).text, late_ms == 300 ? "" : statuses::learner_not_ready.text);
   }
 }

@@ -4,6 +4,7 @@
 #include "zraft/etcd/calls/member_calls.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "zraft/etcd/calls/unary_call.h"
@@ -22,6 +23,7 @@ struct Roster {
   GroupClient& group;
   ClientUrls& urls;
   ChangeRules rules;
+  std::optional<Status> transient_error = {};  // for MembershipEdit::transient_error
 };
 using Change = std::function<Changed(const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent)>;
 
@@ -84,7 +86,8 @@ void edit_members(Roster roster, const Change& change, Audited audited, const An
                             const bool has_left = reply.caller()->has_call_ended();
                             return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
                           },
-                      .requesters = group.callers().identify(reply.caller()).requesters};
+                      .requesters = group.callers().identify(reply.caller()).requesters,
+                      .transient_error = roster.transient_error};
   // Checks the user again, at the leader, because the gate (gates.h) has asked only this node's member, which may lag.
   // No later check follows, because membership changes bypass the store.
   edit.admit = [&group, reply](auto then) {
@@ -146,7 +149,10 @@ void member_promote(const Roster& roster, const pb::MemberPromoteRequest& reques
   const auto change = [id = request.id()](const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent) {
     return was_sent && leader.membership.is_voter({id}) ? leader.membership : with_promoted(leader, id, rules);
   };
-  change_members(roster, change, {}, reply);
+  // A new learner reports that it is ready before the leader has its acknowledgement, and scripts promote it at once.
+  Roster with_retries = roster;
+  with_retries.transient_error = statuses::learner_not_ready;
+  change_members(with_retries, change, {}, reply);
 }
 
 void member_update(const Roster& roster, const pb::MemberUpdateRequest& request,

@@ -14,9 +14,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration pause_of_edit = Duration::milliseconds(20);
-// How long a promotion waits for the learner to catch up; at most half of the time until the request's deadline. A new
-// learner reports that it is ready before the leader's match index for it is current, and scripts promote it at once.
-constexpr Duration learner_wait_max = Duration::seconds(1);
+constexpr Duration transient_error_max = Duration::seconds(1);  // see MembershipEdit::transient_error
 
 class Editing : public std::enable_shared_from_this<Editing> {
  public:
@@ -46,10 +44,8 @@ class Editing : public std::enable_shared_from_this<Editing> {
   void change(const std::string& address, const net::PeerStatus& leader) {
     if (leader.membership.is_joint() || leader.commit < leader.membership_index) return retry_later();
     Changed wanted = edit_.change(leader, was_sent_);
-    if (!wanted && wanted.error().text == statuses::learner_not_ready.text &&
-        loop_.now() + pause_of_edit < awaits_learner_until_) {
-      return retry_later();
-    }
+    const bool is_transient = !wanted && edit_.transient_error && wanted.error().text == edit_.transient_error->text;
+    if (is_transient && loop_.now() + pause_of_edit < transient_until_) return retry_later();
     if (wanted && edit_.admit) {
       return std::exchange(edit_.admit, nullptr)([self = shared_from_this()](const Status& may) {
         may.code == Status::Code::ok ? self->attempt() : self->done_(std::unexpected(may));
@@ -80,7 +76,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
   client::AsyncClient& client_;
   MembershipEdit edit_;
   MoveOnlyFunction<void(Changed)> done_;
-  const Instant awaits_learner_until_ = loop_.now() + std::min(learner_wait_max, (edit_.deadline - loop_.now()) / 2);
+  const Instant transient_until_ = loop_.now() + std::min(transient_error_max, (edit_.deadline - loop_.now()) / 2);
   bool was_sent_ = false;
 };
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "zraft/base/move_only_function.h"
@@ -22,6 +23,9 @@ struct MembershipEdit {
   // `change` has succeeded and before the new membership is sent. If null, everybody is allowed.
   std::function<void(MoveOnlyFunction<void(const Status&)>)> admit = {};
   net::Requesters requesters = {};
+  // An error of `change` that usually ends by itself. It ends the edit only after a second of retries, or after half of
+  // the time until `deadline`, whichever is shorter.
+  std::optional<Status> transient_error = {};
 };
 
 // `done` gets the committed membership. Requires: the client outlives the loop's tasks, or the loop has stopped.
