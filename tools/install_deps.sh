@@ -13,7 +13,7 @@ library=(binutils libc6-dev make libssl-dev liburing-dev nlohmann-json3-dev)
 build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
   libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev libcurl4-openssl-dev)
-test=(libgtest-dev pkgconf procps strace patch curl etcd-client libsqlite3-dev libasio-dev)
+test=(libgtest-dev pkgconf procps strace patch curl openssl etcd-client libsqlite3-dev libasio-dev)
 docs=(doxygen)
 extended_test=("${docs[@]}" chromium prometheus)
 clang=(clang-22 lld-22 libclang-rt-22-dev llvm-22)
