@@ -27,7 +27,7 @@ install_system() {
   debootstrap --variant=minbase --include=make "$release" "$2" >"$place/log" || { cat "$place/log" && return 1; }
   printf '127.0.0.1 localhost\n::1 localhost\n' >"$2/etc/hosts"
   printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$2/usr/sbin/policy-rc.d"  # No package starts a service.
-  # pip trusts the same CAs as on this machine, so that it works behind the same proxy.
+  # Give pip in the new system the CA certificates of pip on the host, because both use the same proxy.
   if [[ -n ${PIP_CERT:-} ]]; then
     cp "$PIP_CERT" "$2/etc/pip-ca.crt"
     printf '[global]\ncert = /etc/pip-ca.crt\n' >"$2/etc/pip.conf"

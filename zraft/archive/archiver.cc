@@ -295,7 +295,7 @@ void Archiver::on_losses_checked(const Findings& findings) {
 }
 
 // Returns true, and logs an error, if another cluster writes into this archive. A cluster that was started from copied
-// disks has the same group ids. A later check detects it, after note_archived() has given the shorter log a new id.
+// disks has the same group ids. Such a copy is detected only after note_archived() gives the shorter log a new id.
 bool Archiver::check_for_second_cluster(const Findings& findings) {
   for (const Span& end : findings.ends) follower_.note_archived(end.id, end.last);
   const auto other =

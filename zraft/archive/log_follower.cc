@@ -308,7 +308,7 @@ bool LogFollower::note_loss(raft::GroupId id, raft::Index last) {
 
 void LogFollower::note_archived(raft::GroupId id, raft::Index last) {
   const auto found = groups_.find(id);
-  // Keep the earlier `archived` index until the reads reach it, so that advance() can find that the log is shorter.
+  // Do not raise `archived` before the log has been read up to that index, so that advance() can detect a shorter log.
   if (found == groups_.end() || found->second.span.last < found->second.archived) return;
   found->second.archived = last;
   found->second.archived_at = seams_.calendar();

@@ -85,7 +85,8 @@ class LogFollower {
   // copy of the group, and a new history begins.
   void note_archived(raft::GroupId id, raft::Index last);
 
-  // Returns true if the Span::id belongs to this cluster: a node reports the group, or the id ended at a clock step.
+  // Returns true if the Span::id belongs to this cluster: a node reports the group, or the archiver replaced the id
+  // after a jump of the wall clock.
   [[nodiscard]] bool owns(raft::GroupId id) const;
   // The groups that are being read, by their current Span::id.
   [[nodiscard]] const std::map<raft::GroupId, FollowedGroup>& groups() const { return groups_; }

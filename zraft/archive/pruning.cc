@@ -12,8 +12,8 @@
 namespace zraft::archive {
 namespace {
 
-// An archiver counts as running if its index is newer than this. While nodes answer, it writes at least one a minute,
-// because ArchiverSettings::interval is at most a minute too.
+// An archiver counts as running if it has written an index object within this time. While the nodes answer, an archiver
+// rewrites the index at least once a minute, even with the longest ArchiverSettings::interval.
 constexpr Duration archiver_silence_max = Duration::seconds(180);
 
 bool is_recently_written(const Volume& volume, Date now) {

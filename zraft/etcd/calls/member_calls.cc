@@ -149,7 +149,7 @@ void member_promote(const Roster& roster, const pb::MemberPromoteRequest& reques
   const auto change = [id = request.id()](const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent) {
     return was_sent && leader.membership.is_voter({id}) ? leader.membership : with_promoted(leader, id, rules);
   };
-  // A new learner reports that it is ready before the leader has its acknowledgement, and scripts promote it at once.
+  // Scripts promote a learner as soon as the learner reports ready, when the leader's match index may still be behind.
   Roster with_retries = roster;
   with_retries.transient_error = statuses::learner_not_ready;
   change_members(with_retries, change, {}, reply);

@@ -23,8 +23,8 @@ struct MembershipEdit {
   // `change` has succeeded and before the new membership is sent. If null, everybody is allowed.
   std::function<void(MoveOnlyFunction<void(const Status&)>)> admit = {};
   net::Requesters requesters = {};
-  // An error of `change` that usually ends by itself. It ends the edit only after a second of retries, or after half of
-  // the time until `deadline`, whichever is shorter.
+  // If `change` returns this error, the edit is retried for up to a second, but for at most half of the time until
+  // `deadline`. After that, the edit fails with this error.
   std::optional<Status> transient_error = {};
 };
 
